@@ -40,16 +40,7 @@ if from_conda ansible 'ansible-core>=2.19'; then
   PATH="$work/ansible/bin:$PATH" check_tests ansible npx vitest run test/e2e/install/ansible-options.slow.test.ts
 fi
 
-# bin/launchers/start.ts sets V8 flags that are specific to the packaged release, and each release's libuv starts the handlers.
-PACKAGED=24
-for major in 22 "$PACKAGED" 26; do
-  section "Smoke tests on Node.js $major"
-  if from_conda "node$major" "nodejs=$major"; then
-    check_tests "node$major" "$work/node$major/bin/node" scripts/test.mjs test/smoke
-  fi
-done
-
-section 'npm test as an ordinary user, on the current LTS of Node.js'
+section 'npm test as an ordinary user'
 REEVE_TEST_REPORT="$work/user.json" check .ci/test-as-user --project={fast,mocking,heavy,smoke}
 # A skipped run writes no report.
 [ ! -e "$work/user.json" ] || reports+=("$work/user.json")

@@ -6,7 +6,7 @@ FROM debian:bookworm-slim
 
 COPY release/reeve /usr/local/bin/reeve
 COPY packaging/container-entry /usr/local/bin/container-entry
-# Node.js 25 and later need libatomic.
+# Node.js needs libatomic.
 RUN if ldd /usr/local/bin/reeve | grep -q 'libatomic.*not found'; then \
       apt-get update && apt-get install -y --no-install-recommends libatomic1 && rm -rf /var/lib/apt/lists/*; fi
 # Any UID can write the state directory. The entry script closes it again for its owner and for root.

@@ -44,10 +44,6 @@ const TOOLS = {
     summary: 'Check that member events are true when a host returns that has missed a change',
     file: 'test/sim/truth/run.ts',
   },
-  versions: {
-    summary: 'Check that Node.js 20, 22 and 24 produce identical reports',
-    file: 'scripts/sim/versions.mjs',
-  },
 };
 
 const args = process.argv.slice(2);

@@ -162,7 +162,7 @@ function keepCompiled(script: Script, path: string): void {
     const file = openSync(partial, 'wx', 0o644);
     try {
       const data = script.createCachedData();
-      for (let at = 0; at < data.length; ) at += writeSync(file, data, at);
+      for (let at = 0; at < data.length;) at += writeSync(file, data, at);
       fsyncSync(file);
     } finally {
       closeSync(file);

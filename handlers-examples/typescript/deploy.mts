@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// On 'reeve event deploy v42', points /srv/app/current at /srv/app/releases/v42. Needs Node.js 22.18 or newer.
+// On 'reeve event deploy v42', points /srv/app/current at /srv/app/releases/v42. Needs Node.js 26 or newer.
 import { existsSync, renameSync, symlinkSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// On 'reeve event purge index.html', deletes /var/cache/app/index.html. Needs Node.js 22.18 or newer.
+// On 'reeve event purge index.html', deletes /var/cache/app/index.html. Needs Node.js 26 or newer.
 import { existsSync, rmSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 

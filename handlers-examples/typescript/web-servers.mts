@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// A state handler: writes the address of each live web server to a file. Needs Node.js 22.18 or newer.
+// A state handler: writes the address of each live web server to a file. Needs Node.js 26 or newer.
 import { renameSync, writeFileSync } from 'node:fs';
 import { json } from 'node:stream/consumers';
 import type { StateInput } from 'reeve';

@@ -19,7 +19,7 @@ function difference(before, after) {
     }
   }
   const lines = [];
-  for (let i = 0, j = 0; i < a.length || j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
     if (i < a.length && j < b.length && a[i] === b[j]) {
       i += 1;
       j += 1;

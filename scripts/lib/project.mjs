@@ -22,7 +22,7 @@ export const AGENT = join(ROOT, 'dist/bin/agent.js');
 /** The last file that each build writes. The file's modification time is set to the time when the build began. */
 export const BUILD_STAMP = join(ROOT, '.build/built');
 
-export const COMPILER = join(ROOT, 'node_modules/typescript/bin/tsc');
+export const COMPILER = join(ROOT, 'node_modules/@typescript/native/bin/tsc');
 
 export const BUILD_LOCK = join(ROOT, '.build/lock');
 

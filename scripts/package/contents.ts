@@ -11,15 +11,23 @@ import type { Runtime } from './single.ts';
 const NODE_LICENCES = ['../LICENSE', '../share/doc/nodejs/LICENSE', '../share/doc/node/LICENSE', 'LICENSE'];
 const LINE = `\n${'-'.repeat(78)}\n\n`;
 
-/** Returns the licence texts of reeve, its bundled packages and Node.js. */
-export function licencesOf({ path, version }: Runtime): string {
+/** Some installations of Node.js have only the executable. Packages for one's own hosts must still build there. */
+export function nodeLicenceOf({ path, version }: Runtime, warn: (text: string) => void): string {
   const file = NODE_LICENCES.map((name) => join(dirname(path), name)).find((each) => existsSync(each));
-  if (file === undefined) {
-    throw new Error(`Put the licence of Node.js next to ${path}, as LICENSE. The release must include it.`);
-  }
+  if (file !== undefined) return readFileSync(file, 'utf8');
+  const url = `https://github.com/nodejs/node/blob/${version}/LICENSE`;
+  warn(
+    `Warning: ${path} has no licence file, so the packages only link to that licence. Before you distribute them, save ${url} next to that executable, and build again.\n`,
+  );
+  return `The licences of Node.js and its components are at ${url}\n`;
+}
+
+/** Returns the licence texts of reeve, its bundled packages and Node.js. */
+export function licencesOf(runtime: Runtime, warn: (text: string) => void): string {
   const own = readFileSync(join(ROOT, 'LICENSE'), 'utf8');
   const bundled = readFileSync(join(ROOT, 'dist/LICENSES.txt'), 'utf8');
-  return [`reeve\n\n${own}`, bundled, `Node.js ${version}\n\n${readFileSync(file, 'utf8')}`].join(LINE);
+  const node = `Node.js ${runtime.version}\n\n${nodeLicenceOf(runtime, warn)}`;
+  return [`reeve\n\n${own}`, bundled, node].join(LINE);
 }
 
 interface Sbom {

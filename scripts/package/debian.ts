@@ -25,7 +25,6 @@ export interface Release {
   /** Unix time in seconds. No file in the package is newer than this time. */
   readonly date: number;
   readonly arch: string;
-  readonly needsLibatomic: boolean;
   /** The text of every licence that applies to the package. */
   readonly licences: string;
   readonly sbom: string;
@@ -146,7 +145,7 @@ export async function writeDebianPackage(
     Maintainer: MAINTAINER,
     'Installed-Size': Math.ceil(bytes / 1_024),
     // The system requirements of Node.js.
-    Depends: `libc6 (>= 2.28), libstdc++6 (>= 9), libgcc-s1, passwd${release.needsLibatomic ? ', libatomic1' : ''}`,
+    Depends: 'libc6 (>= 2.28), libstdc++6 (>= 9), libgcc-s1, libatomic1, passwd',
     // The address recipe runs `ip`. The recipe also runs Perl, which is an essential package.
     Recommends: 'systemd, iproute2',
     Section: 'admin',

@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { buildIfStale, main, ROOT } from '../lib/project.mjs';
 import { billOfMaterials, licencesOf } from './contents.ts';
 import { writeDebianPackage } from './debian.ts';
-import { embeddedNodeText, needsLibatomic } from './node-support.ts';
+import { embeddedNodeText } from './node-support.ts';
 import { removeOtherVersions } from './other-versions.ts';
 import { progress } from './progress.ts';
 import { rpmName, writeRpm } from './rpm.ts';
@@ -54,7 +54,7 @@ await main(async () => {
     mkdirSync(out, { recursive: true });
     step('Building the single executable');
     const program = write('reeve', await singleProgram(runtime, work), 0o755);
-    const licences = licencesOf(runtime);
+    const licences = licencesOf(runtime, (text) => process.stderr.write(text));
     write('LICENSES.txt', licences);
     const sbom = billOfMaterials(runtime, date);
     write('reeve.cdx.json', sbom);
@@ -64,7 +64,6 @@ await main(async () => {
       version,
       date,
       arch: runtime.arch,
-      needsLibatomic: needsLibatomic(runtime.version),
       licences,
       sbom,
       program,

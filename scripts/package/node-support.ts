@@ -1,18 +1,9 @@
 /** The last day of security updates for each major version of Node.js. Add a row for each new major version. */
 const END_OF_LIFE: Readonly<Record<number, string>> = {
-  20: '2026-04-30',
-  21: '2024-06-01',
-  22: '2027-04-30',
-  23: '2025-06-01',
-  24: '2028-04-30',
-  25: '2026-06-01',
   26: '2029-04-30',
 };
 
 const majorOf = (version: string): number => Number.parseInt(version.slice(1), 10);
-
-/** The builds from nodejs.org link libatomic since version 25, and minimal systems lack that library. */
-export const needsLibatomic = (version: string): boolean => majorOf(version) >= 25;
 
 /** Describes the Node.js that a release embeds, with a warning if that version gets no security updates. */
 export function embeddedNodeText(

@@ -76,7 +76,7 @@ Release: 1
 Summary: ${summary}
 License: MIT
 AutoReqProv: no
-Requires: glibc >= 2.28, libstdc++.so.6()(64bit), libgcc_s.so.1()(64bit)${release.needsLibatomic ? ', libatomic.so.1()(64bit)' : ''}
+Requires: glibc >= 2.28, libstdc++.so.6()(64bit), libgcc_s.so.1()(64bit), libatomic.so.1()(64bit)
 Recommends: iproute, iputils, libndp
 Requires(post): /usr/sbin/useradd, /usr/sbin/groupadd
 %description

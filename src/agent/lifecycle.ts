@@ -16,10 +16,7 @@ export interface Lifecycle {
 }
 
 export function beginLifecycle(platform: Platform, config: AgentConfig): Lifecycle {
-  let end: Lifecycle['end'] = () => undefined;
-  const ended = new Promise<number>((resolve) => {
-    end = resolve;
-  });
+  const { promise: ended, resolve: end } = Promise.withResolvers<number>();
   return { platform, config, needsRestart: [], isRestarting: false, ended, end, cleanups: [] };
 }
 

@@ -22,14 +22,7 @@ export type Offer = readonly string[] | 'files' | 'directories' | SourceName;
 
 /** Kinds of names that are looked up at completion time. */
 export type SourceName =
-  | 'interfaces'
-  | 'installed'
-  | 'jobs'
-  | 'members'
-  | 'recipes'
-  | 'renderers'
-  | 'runs'
-  | 'services';
+  'interfaces' | 'installed' | 'jobs' | 'members' | 'recipes' | 'renderers' | 'runs' | 'services';
 
 export type FlagTable = Readonly<Record<string, Flag>>;
 

@@ -92,11 +92,9 @@ export function collectAll(): void {
   const flags = ['expose-gc', 'compact-on-every-full-gc'];
   for (const flag of flags) setFlagsFromString(`--${flag}`);
   try {
-    const collect = runInNewContext('gc') as (how?: object) => void;
-    // Newer Node.js versions release memory only with these options. On Node.js 20, the same options would prevent a
-    // full collection.
-    if (process.version.startsWith('v20.')) collect();
-    else collect({ type: 'major', flavor: 'last-resort' });
+    const collect = runInNewContext('gc') as (how: object) => void;
+    // V8 releases memory only with these options.
+    collect({ type: 'major', flavor: 'last-resort' });
   } finally {
     for (const flag of flags) setFlagsFromString(`--no-${flag}`);
   }

@@ -17,7 +17,7 @@ platformContract('real', () => ({
     spawn('sh', ['-c', 'echo input; touch "$0"', written]).stdout.once('data', onInput);
     // The stall begins after the caller has set its timer, and ends when the timers are next in the event loop.
     setImmediate(() => {
-      for (const until = performance.now() + ms; performance.now() < until || !existsSync(written); );
+      for (const until = performance.now() + ms; performance.now() < until || !existsSync(written););
     });
   },
 }));

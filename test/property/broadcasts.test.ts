@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Packer } from '../../src/swim/broadcasts/packer.ts';
 import { BroadcastQueue } from '../../src/swim/broadcasts/queue.ts';
@@ -58,8 +58,8 @@ const step = fc.oneof(
 );
 
 describe('the queue of broadcasts', () => {
-  it('sends, keeps and finishes the same broadcasts as a sorted list, in the same order', () => {
-    fc.assert(
+  it('sends, keeps and finishes the same broadcasts as a sorted list, in the same order', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), fc.integer({ min: 1, max: 9 }), (steps, maxParts) => {
         const ended: number[] = [];
         const queue = new BroadcastQueue();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Counters } from '../../src/base/counters.ts';
 import { WireError } from '../../src/base/errors.ts';
@@ -44,8 +44,8 @@ const updates = (other: fc.Arbitrary<Coordinate>, rttMs: fc.Arbitrary<number>) =
   fc.array(fc.tuple(fc.constantFrom('a', 'b', 'c'), other, rttMs), { maxLength: 40 });
 
 describe('coordinates', () => {
-  it('the local coordinate stays finite and keeps its dimensions for any peer input', () => {
-    fc.assert(
+  it('the local coordinate stays finite and keeps its dimensions for any peer input', async () => {
+    await fc.assert(
       fc.property(updates(anyCoordinate, fc.oneof(anyDouble, seconds(0, 10_000))), (steps) => {
         const client = fresh();
         for (const [node, other, rttMs] of steps) {
@@ -59,8 +59,8 @@ describe('coordinates', () => {
     );
   });
 
-  it('with honest peers, error and height stay within bounds and no reset occurs', () => {
-    fc.assert(
+  it('with honest peers, error and height stay within bounds and no reset occurs', async () => {
+    await fc.assert(
       fc.property(updates(honest, seconds(0, 10_000)), (steps) => {
         const client = fresh();
         for (const [node, other, rttMs] of steps) {
@@ -74,8 +74,8 @@ describe('coordinates', () => {
     );
   });
 
-  it('a distance is symmetric, positive, and a whole number of nanoseconds', () => {
-    fc.assert(
+  it('a distance is symmetric, positive, and a whole number of nanoseconds', async () => {
+    await fc.assert(
       fc.property(honest, honest, (a, b) => {
         const there = distance(a, b);
         // The terms are added in another order, which may cost the last nanosecond.
@@ -86,21 +86,21 @@ describe('coordinates', () => {
     );
   });
 
-  it('round-trip through the wire format exactly', () => {
-    fc.assert(
+  it('round-trip through the wire format exactly', async () => {
+    await fc.assert(
       fc.property(anyCoordinate, (coordinate) => {
         expect(decodePingPayload(encodePingPayload(coordinate))).toEqual(coordinate);
       }),
     );
   });
 
-  it('any payload decodes to a coordinate or throws a WireError', () => {
+  it('any payload decodes to a coordinate or throws a WireError', async () => {
     const cut = fc
       .tuple(anyCoordinate, fc.nat(200), fc.nat(255))
       .map(([coordinate, at, byte]) =>
         encodePingPayload(coordinate).map((old, i) => (i === at ? byte : old)),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array({ minLength: 1, maxLength: 200 }), cut), (bytes) => {
         try {
           expect(Array.isArray(decodePingPayload(bytes).vec)).toBe(true);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   dutyStatusesOf,
@@ -19,8 +19,8 @@ const candidates = fc.uniqueArray(fc.record({ name, weight: fc.integer({ min: 1,
 });
 
 describe('rendezvous hashing', () => {
-  it('moves no duty between the other members when a member joins or leaves', () => {
-    fc.assert(
+  it('moves no duty between the other members when a member joins or leaves', async () => {
+    await fc.assert(
       fc.property(name, candidates, fc.nat(), (duty, all, index) => {
         const gone = all[index % all.length]?.name;
         const rest = byRendezvous(
@@ -32,16 +32,16 @@ describe('rendezvous hashing', () => {
     );
   });
 
-  it('does not depend on the order in which members are known', () => {
-    fc.assert(
+  it('does not depend on the order in which members are known', async () => {
+    await fc.assert(
       fc.property(name, candidates, (duty, all) => {
         expect(byRendezvous(duty, [...all].reverse())).toEqual(byRendezvous(duty, all));
       }),
     );
   });
 
-  it('never ranks a member lower when its weight increases', () => {
-    fc.assert(
+  it('never ranks a member lower when its weight increases', async () => {
+    await fc.assert(
       fc.property(name, candidates, fc.nat(), (duty, all, index) => {
         const grown = all[index % all.length]?.name ?? '';
         const heavier = all.map((one) => (one.name === grown ? { ...one, weight: one.weight * 2 } : one));
@@ -59,8 +59,8 @@ describe('owners of a duty', () => {
     { selector: (one) => one.name, minLength: 1, maxLength: 9 },
   );
 
-  it('are the same on every node with the same view, and never exceed the configured number', () => {
-    fc.assert(
+  it('are the same on every node with the same view, and never exceed the configured number', async () => {
+    await fc.assert(
       fc.property(members, fc.integer({ min: 1, max: 3 }), fc.boolean(), (all, count, sticky) => {
         const infos = all.map(({ name: node, epoch, weight }) =>
           host(node, Object.fromEntries(dutyTags(new Map([['vip', weight]]), epochs(epoch)))),
@@ -85,8 +85,8 @@ describe('owners of a duty', () => {
     );
   });
 
-  it('round-trip through tags', () => {
-    fc.assert(
+  it('round-trip through tags', async () => {
+    await fc.assert(
       fc.property(candidates, fc.integer({ min: 1, max: 999_999_999_999_999 }), (all, epoch) => {
         const offers = new Map(all.map((one) => [one.name, one.weight]));
         const owned = new Map(all.slice(1).map((one) => [one.name, epoch]));
@@ -99,7 +99,7 @@ describe('owners of a duty', () => {
     );
   });
 
-  it('keep their status in tags, and have weight 0 for older agents while a member is ineligible', () => {
+  it('keep their status in tags, and have weight 0 for older agents while a member is ineligible', async () => {
     const statuses = fc.record({
       weight: fc.integer({ min: 1, max: 1_000 }),
       hasLease: fc.boolean(),
@@ -108,7 +108,7 @@ describe('owners of a duty', () => {
       isFailing: fc.boolean(),
       votersDigest: fc.array(fc.string(), { maxLength: 2 }).map(votersDigestOf),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(statuses, fc.constantFrom(undefined, ...INELIGIBLE_REASONS), (eligible, ineligible) => {
         const status = { ...eligible, ...(ineligible && { ineligible, weight: 0 }) };
         const tags = dutyTags(new Map([['vip', status]]), new Map());

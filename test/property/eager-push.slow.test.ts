@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SimCluster } from '../../src/sim/cluster/cluster.ts';
 import { PROFILES } from '../../src/swim/config.ts';
@@ -13,7 +13,7 @@ const CLUSTERS = fc.record({
   pauses: fc.array(fc.constantFrom(0, 5, 150, 2_000), { minLength: 1, maxLength: 40, size: 'max' }),
 });
 
-it("no member sends an event more often than Serf's limit, however often it receives it", () => {
+it("no member sends an event more often than Serf's limit, however often it receives it", async () => {
   const isThrifty = fc.property(CLUSTERS, ({ seed, profile, areSerfs, pauses }) => {
     const cluster = new SimCluster({ seed });
     const { world } = cluster;
@@ -42,5 +42,5 @@ it("no member sends an event more often than Serf's limit, however often it rece
     expect(copies.size).toBeGreaterThanOrEqual(pauses.length);
     expect(Math.max(...copies.values())).toBeLessThanOrEqual(isTiny ? 3 : limit);
   });
-  fc.assert(isThrifty, { numRuns: 60 });
+  await fc.assert(isThrifty, { numRuns: 60 });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Coalescer } from '../../src/events/coalesce.ts';
 import {
@@ -56,8 +56,8 @@ function collapsed(changes: readonly Change[]): Change[] {
   });
 }
 
-test('every member transition is emitted once, in order, and within the coalesce period', () => {
-  fc.assert(
+test('every member transition is emitted once, in order, and within the coalesce period', async () => {
+  await fc.assert(
     fc.property(history, (steps) => {
       const taken: { window: number; event: ClusterEvent }[] = [];
       const given: { window: number; event: ClusterEvent }[] = [];
@@ -114,8 +114,8 @@ test('every member transition is emitted once, in order, and within the coalesce
   );
 });
 
-test('a flush never lists a member twice in one event, nor emits more events than transitions', () => {
-  fc.assert(
+test('a flush never lists a member twice in one event, nor emits more events than transitions', async () => {
+  await fc.assert(
     fc.property(history, (steps) => {
       const taken: ClusterEvent[] = [];
       const coalescer = new Coalescer(
@@ -141,7 +141,7 @@ test('a flush never lists a member twice in one event, nor emits more events tha
   );
 });
 
-test('user events keep their order per name, those that do not coalesce are never lost', () => {
+test('user events keep their order per name, those that do not coalesce are never lost', async () => {
   const events = fc.array(
     fc.record({
       name: fc.constantFrom('x', 'y'),
@@ -150,7 +150,7 @@ test('user events keep their order per name, those that do not coalesce are neve
     }),
     { maxLength: 50 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(events, fc.constantFrom(0, 100, 1000), (steps, userEventHoldMs) => {
       const taken: UserEvent[] = [];
       const coalescer = new Coalescer(
@@ -197,7 +197,7 @@ function runsInSerf(arrivals: readonly { at: number; name: string }[]): Map<stri
   return new Map([...windows].map(([name, starts]) => [name, starts.size]));
 }
 
-test('events stay in order, none before a pause is lost, and a name without pauses runs at most twice as often as in Serf, plus once', () => {
+test('events stay in order, none before a pause is lost, and a name without pauses runs at most twice as often as in Serf, plus once', async () => {
   const bursts = fc.array(
     fc.record({
       name: fc.constantFrom('x', 'y', 'z', undefined),
@@ -207,7 +207,7 @@ test('events stay in order, none before a pause is lost, and a name without paus
     }),
     { maxLength: 6 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(bursts, fc.constantFrom(0, 100, 1000), (drawn, userEventHoldMs) => {
       const arrivals = drawn
         .flatMap(({ name, start, gap, length }) =>

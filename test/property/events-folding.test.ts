@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareTimes } from '../../src/base/lamport-time.ts';
 import { compareEvents } from '../../src/events/coalesce-users.ts';
@@ -152,8 +152,8 @@ function fireDue(now: number, { on }: Machine): void {
 
 test.each([true, false])(
   'coalescing %s: replaying the emitted events gives the member list, for any history',
-  (coalesce) => {
-    fc.assert(
+  async (coalesce) => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         const m = machine(coalesce);
         let now = 0;
@@ -260,14 +260,14 @@ class UserModel {
   }
 }
 
-test('emitted user events match the model for each name after every step', () => {
+test('emitted user events match the model for each name after every step', async () => {
   const sent = fc.record({
     after: fc.oneof(fc.integer({ min: 0, max: 700 }), fc.constant(1_000)),
     name: fc.constantFrom('x', 'y'),
     ltime: fc.integer({ min: 0, max: 6 }),
     coalesce: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(sent, { maxLength: 60 }), (all) => {
       const m = machine(true);
       const model = new UserModel();
@@ -296,7 +296,7 @@ function told(events: readonly ClusterEvent[]): Map<string, string[]> {
   return out;
 }
 
-test('user events from a push/pull are emitted once, in Lamport order, after held events of the same name', () => {
+test('user events from a push/pull are emitted once, in Lamport order, after held events of the same name', async () => {
   const slots = fc.uniqueArray(
     fc.record({
       ltime: fc.integer({ min: 1, max: 200 }),
@@ -304,7 +304,7 @@ test('user events from a push/pull are emitted once, in Lamport order, after hel
     }),
     { selector: ({ ltime }) => ltime, maxLength: 30 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(slots, fc.boolean(), (ring, again) => {
       const m = machine(true);
       // Held when the push/pull comes: older than everything in it.

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MemberInfo } from '../../src/events/event.ts';
 import { DEFAULT_HANDLER_LIMITS, type HandlerContext } from '../../src/handlers/context.ts';
@@ -169,7 +169,7 @@ describe('a state handler', () => {
     let failed = 0;
     let lost = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { maxLength: 40 }),
         fc.array(fc.boolean(), { maxLength: 20 }),
         async (steps, results) => {

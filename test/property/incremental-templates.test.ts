@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { CodedError, messageOf } from '../../src/base/errors.ts';
 import { FILTERS } from '../../src/features/render/template/filters.ts';
@@ -94,9 +94,9 @@ function entriesOf(name: string, color: string, hasInstances: boolean): readonly
   return source.instancesOf(member).map((instance) => instanceEntry(member, instance));
 }
 
-it('renders what a first render without replayed loops would, after any sequence of changes', () => {
+it('renders what a first render without replayed loops would, after any sequence of changes', async () => {
   const changes = fc.array(change, { minLength: 8, maxLength: 16 });
-  fc.assert(
+  await fc.assert(
     fc.property(bodyOf(2), bodyOf(1), fc.boolean(), changes, (first, second, hasInstances, steps) => {
       const loops = [first, second].map(
         (body) => `{% for m in members %}LOOP${body}{% endfor %}{{ x }}{{ n }}`,

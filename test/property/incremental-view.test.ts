@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CodedError } from '../../src/base/errors.ts';
 import { byName } from '../../src/base/text.ts';
@@ -42,8 +42,8 @@ const histories = fc
 const find = (members: readonly MemberInfo[], name: string) => members.find((found) => found.name === name);
 const aliveIn = (members: readonly MemberInfo[]) => members.filter(({ status }) => status === 'alive');
 
-it('keeps the member list and its index as they would be built from scratch', () => {
-  fc.assert(
+it('keeps the member list and its index as they would be built from scratch', async () => {
+  await fc.assert(
     fc.property(histories, (history) => {
       const list = new MemberList();
       const index = new MemberIndex();
@@ -61,8 +61,8 @@ it('keeps the member list and its index as they would be built from scratch', ()
   );
 });
 
-it('finds the changes between two lists, even if they are not sorted', () => {
-  fc.assert(
+it('finds the changes between two lists, even if they are not sorted', async () => {
+  await fc.assert(
     fc.property(histories, fc.boolean(), (history, isReversed) => {
       let before: readonly MemberInfo[] = [];
       for (const { members } of history) {
@@ -77,7 +77,7 @@ it('finds the changes between two lists, even if they are not sorted', () => {
   );
 });
 
-it('selects what it would select from scratch, also if only the instances of a member change', () => {
+it('selects what it would select from scratch, also if only the instances of a member change', async () => {
   const filters = fc.constantFrom(
     viewFilter({}),
     viewFilter({ tags: new Map([['role', 'web']]), service: 'in' }),
@@ -97,7 +97,7 @@ it('selects what it would select from scratch, also if only the instances of a m
     { requiredKeys: ['node', 'name', 'port', 'status', 'tags'] },
   );
   const catalog = fc.uniqueArray(instance, { selector: ({ node, name }) => node + name, minLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(histories, filters, fc.array(catalog, { minLength: 1 }), (history, filter, catalogs) => {
       const known: KnownCandidates = new WeakMap();
       for (const [at, { members }] of history.entries()) {
@@ -113,8 +113,8 @@ it('selects what it would select from scratch, also if only the instances of a m
   );
 });
 
-it('finds the peak of all observations, also after a crash at any time', () => {
-  fc.assert(
+it('finds the peak of all observations, also after a crash at any time', async () => {
+  await fc.assert(
     fc.property(histories, fc.nat(30), (history, crashAt) => {
       let presence = new Presence();
       /** The time at which each observed count has ended, on the clock of `presence`. */

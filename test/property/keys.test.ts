@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { NO_BYTES } from '../../src/base/bytes.ts';
 import type { KeyRequest, QueryParams } from '../../src/base/requests.ts';
@@ -144,8 +144,8 @@ const step = fc.oneof(
 );
 
 describe('key operations', () => {
-  it('in any interleaving, from any nodes, leave each node a primary key, in its ring and first in its file', () => {
-    fc.assert(
+  it('in any interleaving, from any nodes, leave each node a primary key, in its ring and first in its file', async () => {
+    await fc.assert(
       fc.property(rings, fc.array(step, { maxLength: 150 }), (start, steps) => {
         const sites = new Sites(start);
         for (const move of steps) {
@@ -167,12 +167,12 @@ describe('key operations', () => {
     );
   });
 
-  it('in sequence: an unforced removal never leaves a member unable to decrypt another, despite packet loss', () => {
+  it('in sequence: an unforced removal never leaves a member unable to decrypt another, despite packet loss', async () => {
     let removals = 0;
     const losses = fc.array(fc.record({ reached: fc.nat({ max: 3 }), lost: fc.boolean() }), {
       maxLength: 20,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         rings,
         fc.array(fc.tuple(fc.constantFrom(...NAMES), request), { maxLength: 20 }),

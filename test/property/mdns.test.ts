@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { textOfBytes } from '../../src/base/bytes.ts';
 import { WireError } from '../../src/base/errors.ts';
@@ -62,8 +62,8 @@ function handle(bytes: Uint8Array): void {
 }
 
 describe('DNS messages', () => {
-  it('survive writing and reading', () => {
-    fc.assert(
+  it('survive writing and reading', async () => {
+    await fc.assert(
       fc.property(message, (original) => {
         expect(decodeDns(encodeDns(original))).toEqual(original);
       }),
@@ -71,11 +71,11 @@ describe('DNS messages', () => {
     );
   });
 
-  it('are parsed safely from arbitrary bytes', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), handle), { numRuns: RUNS });
+  it('are parsed safely from arbitrary bytes', async () => {
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), handle), { numRuns: RUNS });
   });
 
-  it('are parsed safely when truncated or mutated at any position', () => {
+  it('are parsed safely when truncated or mutated at any position', async () => {
     const valid = fc.oneof(
       message.map(encodeDns),
       fc.constant(encodeDns(pollQuery(zone.service))),
@@ -84,7 +84,7 @@ describe('DNS messages', () => {
     const changes = fc.array(fc.tuple(fc.nat(2_000), fc.oneof(fc.nat(255), fc.constantFrom(0, 0xc0, 0xff))), {
       maxLength: 6,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(valid, changes, fc.nat(2_000), (bytes, edits, length) => {
         const changed = Uint8Array.from(bytes);
         for (const [at, value] of edits) if (changed.length > 0) changed[at % changed.length] = value;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isAsciiName } from '../../src/base/name-hash.ts';
 import { NamedRows } from '../../src/base/named-rows.ts';
@@ -12,8 +12,8 @@ interface Item {
 const step = fc.record({ name: fc.integer({ min: 0, max: 60 }), remove: fc.boolean(), value: fc.nat() });
 
 describe('NamedRows', () => {
-  it('behaves as a map by name with stable row numbers', () => {
-    fc.assert(
+  it('behaves as a map by name with stable row numbers', async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.array(step, { maxLength: 400 }), (seed, steps) => {
         const rows = new NamedRows<Item>(seed);
         const model = new Map<string, { item: Item; row: number }>();
@@ -57,8 +57,8 @@ describe('NamedRows', () => {
 });
 
 describe('a name in a message', () => {
-  it('is recognised when its bytes are ASCII, and never mistaken for another name', () => {
-    fc.assert(
+  it('is recognised when its bytes are ASCII, and never mistaken for another name', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 20 }), (name) => {
         const bytes = Buffer.from(`<${name}>`, 'utf8');
         const ascii = /^[\0-\x7f]*$/.test(name);

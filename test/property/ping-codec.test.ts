@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ipText, isIpText, mayBeIpText } from '../../src/base/address.ts';
 import { WireError } from '../../src/base/errors.ts';
@@ -56,8 +56,8 @@ function plainQuestion(body: Uint8Array) {
 }
 
 describe('the fixed-offset codec for pings and acks', () => {
-  it('encodes the same bytes as the general codec', () => {
-    fc.assert(
+  it('encodes the same bytes as the general codec', async () => {
+    await fc.assert(
       fc.property(ping, ack, (asked, answered) => {
         expect(Buffer.from(encodePing(asked))).toEqual(Buffer.from(general.encodePing(asked)));
         expect(Buffer.from(encodeAck(answered))).toEqual(Buffer.from(general.encodeAck(answered)));
@@ -65,9 +65,9 @@ describe('the fixed-offset codec for pings and acks', () => {
     );
   });
 
-  it('decodes like the general codec, for intact and damaged messages', () => {
+  it('decodes like the general codec, for intact and damaged messages', async () => {
     let quick = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(ping, ack, damage, (asked, answered, harm) => {
         const question = typed(general.encodePing(asked), harm);
         const found = ackRequestOf(question, FROM, 'me');
@@ -98,8 +98,8 @@ describe('the fixed-offset codec for pings and acks', () => {
 });
 
 describe('the text of an address', () => {
-  it('can be compared with address bytes without formatting them', () => {
-    fc.assert(
+  it('can be compared with address bytes without formatting them', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 4, maxLength: 4 }), fc.nat({ max: 3 }), (addr, at) => {
         const text = ipText(addr) as string;
         expect([isIpText(text, addr, 0), mayBeIpText(text)]).toEqual([true, true]);

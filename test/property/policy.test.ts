@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Action } from '../../src/view-policy/types.ts';
 import type { UpdateScheduler } from '../../src/view-policy/update-scheduler.ts';
@@ -82,8 +82,8 @@ describe('a scheduler, for any sequence of inputs', () => {
   const wait = { minMs: 50, maxMs: 200 };
   const retry = { firstMs: 100, maxMs: 1_000 };
 
-  it('ends with a successful action on the current view', () => {
-    fc.assert(
+  it('ends with a successful action on the current view', async () => {
+    await fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
         const { actions } = play(scheduler({ wait, retry, splayMs: 100 }), steps, names.join(' '));
         const done = actions.filter(({ ok }) => ok).at(-1);
@@ -92,8 +92,8 @@ describe('a scheduler, for any sequence of inputs', () => {
     );
   });
 
-  it('never acts twice on changes within the quiet time, and never late', () => {
-    fc.assert(
+  it('never acts twice on changes within the quiet time, and never late', async () => {
+    await fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
         const { actions } = play(scheduler({ wait, retry }), steps, names.join(' '));
         const times = actions.filter(({ action }) => action.reason === 'change').map(({ at }) => at);
@@ -104,9 +104,9 @@ describe('a scheduler, for any sequence of inputs', () => {
     );
   });
 
-  it('never replaces content with an empty view, nor shrinks the list past the limit', () => {
+  it('never replaces content with an empty view, nor shrinks the list past the limit', async () => {
     const guards = { maxRemoved: { count: 2 }, removedWindowMs: 600_000 };
-    fc.assert(
+    await fc.assert(
       fc.property(history, fc.subarray(NAMES, { minLength: 1 }), (steps, names) => {
         const { actions } = play(scheduler({ wait, retry }, guards), steps, names.join(' '));
         const done = actions.filter(({ ok }) => ok);

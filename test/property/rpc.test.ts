@@ -1,4 +1,4 @@
-import fc, { type Arbitrary, assert, asyncProperty, constantFrom, property } from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
 import { COMMANDS, type WireValue } from '../../src/servers/rpc/protocol.ts';
@@ -40,11 +40,11 @@ function read(bytes: Uint8Array, cuts: readonly number[]): { values: unknown[]; 
 const cuts = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 10 });
 
 const header = fc.record({
-  Command: constantFrom(...Object.keys(COMMANDS), 'bogus', ''),
+  Command: fc.constantFrom(...Object.keys(COMMANDS), 'bogus', ''),
   Seq: fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
 });
 
-const scalar: Arbitrary<unknown> = fc.oneof(
+const scalar: fc.Arbitrary<unknown> = fc.oneof(
   fc.string({ maxLength: 8 }),
   fc.integer(),
   fc.boolean(),
@@ -68,7 +68,7 @@ const FIELDS = [
 ];
 
 const body = fc.dictionary(
-  constantFrom(...FIELDS, 'FilterNodes', 'FilterTags', 'Timeout', 'RelayFactor', 'Key', 'Node', 'Odd'),
+  fc.constantFrom(...FIELDS, 'FilterNodes', 'FilterTags', 'Timeout', 'RelayFactor', 'Key', 'Node', 'Odd'),
   fc.oneof(
     scalar,
     fc.array(scalar, { maxLength: 4 }),
@@ -109,21 +109,25 @@ function bytesOf(list: readonly Request[]): Buffer {
 }
 
 describe('frames', () => {
-  it('decode the same however the stream is chunked', () => {
-    assert(
-      property(fc.oneof(requests.map(bytesOf), fc.uint8Array({ maxLength: 200 })), cuts, (bytes, pieces) => {
-        const whole = read(bytes, [bytes.length || 1]);
-        expect(read(bytes, pieces)).toEqual(whole);
-        expect(read(bytes, [1])).toEqual(whole);
-      }),
+  it('decode the same however the stream is chunked', async () => {
+    await fc.assert(
+      fc.property(
+        fc.oneof(requests.map(bytesOf), fc.uint8Array({ maxLength: 200 })),
+        cuts,
+        (bytes, pieces) => {
+          const whole = read(bytes, [bytes.length || 1]);
+          expect(read(bytes, pieces)).toEqual(whole);
+          expect(read(bytes, [1])).toEqual(whole);
+        },
+      ),
       { numRuns: 500 },
     );
   });
 
-  it('round-trip, including strings of arbitrary bytes', () => {
+  it('round-trip, including strings of arbitrary bytes', async () => {
     const text = fc.oneof(fc.string(), fc.string({ unit: 'grapheme' }), fc.constant('\udcff\udc80x'));
-    assert(
-      property(
+    await fc.assert(
+      fc.property(
         text,
         fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }),
         fc.uint8Array(),
@@ -148,8 +152,8 @@ describe('server', () => {
     await using rigged = await rig({ handshakeTimeoutMs: 60_000 });
     rigged.backend.memberList = [member('a'), member('b', { tags: new Map([['role', 'web']]) })];
     const start = fc.boolean();
-    await assert(
-      asyncProperty(
+    await fc.assert(
+      fc.property(
         start,
         fc.oneof(requests.map(bytesOf), fc.uint8Array({ maxLength: 300 })),
         cuts,
@@ -176,14 +180,14 @@ describe('server', () => {
   });
 });
 
-it('the record of a user event has the bytes that msgpackr gives it', () => {
+it('the record of a user event has the bytes that msgpackr gives it', async () => {
   const events = fc.record({
     coalesce: fc.boolean(),
     ltime: fc.tuple(fc.nat(40), fc.nat(1)).map(([bits, less]) => 2 ** bits - less),
     name: fc.oneof(fc.string({ maxLength: 34, size: 'max' }), fc.string({ unit: 'binary' })),
     payload: fc.option(fc.uint8Array({ maxLength: 258, size: 'max' })),
   });
-  const isSame = property(events, (event) => {
+  const isSame = fc.property(events, (event) => {
     const [LTime, Name, Payload] = [
       wireInteger(event.ltime),
       wireText(event.name),
@@ -192,5 +196,5 @@ it('the record of a user event has the bytes that msgpackr gives it', () => {
     const packed = encodeFrame({ Coalesce: event.coalesce, Event: 'user', LTime, Name, Payload });
     expect(encodeUserRecord({ type: 'user', ...event })).toEqual(packed);
   });
-  assert(isSame, { numRuns: 1_000 });
+  await fc.assert(isSame, { numRuns: 1_000 });
 });

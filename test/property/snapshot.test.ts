@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LineReader } from '../../src/serf/snapshot/line-reader.ts';
 import {
@@ -54,8 +54,8 @@ function fileOf(content: readonly string[]): Buffer {
 }
 
 describe('a snapshot', () => {
-  it('truncated at any point replays to an earlier state', () => {
-    fc.assert(
+  it('truncated at any point replays to an earlier state', async () => {
+    await fc.assert(
       fc.property(
         lines,
         fc.boolean(),
@@ -71,8 +71,8 @@ describe('a snapshot', () => {
     );
   });
 
-  it('replays to the same state after a compaction, whatever is appended afterwards', () => {
-    fc.assert(
+  it('replays to the same state after a compaction, whatever is appended afterwards', async () => {
+    await fc.assert(
       fc.property(lines, lines, fc.boolean(), (before, after, rejoin) => {
         const snapshot = new Snapshot(rejoin);
         for (const line of before) snapshot.apply(line);
@@ -83,12 +83,12 @@ describe('a snapshot', () => {
     );
   });
 
-  it('of arbitrary bytes is read without an error, with the same result for any chunking', () => {
+  it('of arbitrary bytes is read without an error, with the same result for any chunking', async () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 400 }),
       lines.map((content) => new Uint8Array(fileOf(content))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, fc.integer({ min: 1, max: 64 }), (content, size) => {
         const whole: string[] = [];
         const pieces: string[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { seededRandom } from '../../src/base/random.ts';
 import { decodeState, encodeState } from '../../src/swim/exchange/state-codec.ts';
@@ -32,8 +32,8 @@ const node = fc.record<PushPullNode>({
 });
 
 describe('a decoded state', () => {
-  it('matches the message, both on the first read and when every entry is already known', () => {
-    fc.assert(
+  it('matches the message, both on the first read and when every entry is already known', async () => {
+    await fc.assert(
       fc.property(fc.array(node, { maxLength: 8 }), fc.boolean(), bytes(20), (nodes, join, userState) => {
         const body = encodePushPull({ join, nodes, userState }).subarray(1);
         const plain = decodePushPull(body);
@@ -105,8 +105,8 @@ describe('a decoded state', () => {
 });
 
 describe('an encoded state', () => {
-  it('lists every member of the table', () => {
-    fc.assert(
+  it('lists every member of the table', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(node, { selector: ({ name }) => name, maxLength: 8 }), (nodes) => {
         const members = new MemberTable(seededRandom(1));
         for (const { name, incarnation, state, ...fields } of nodes) {
@@ -126,8 +126,8 @@ describe('an encoded state', () => {
 });
 
 describe('an alive message', () => {
-  it('decodes the same on the first and on repeated reads', () => {
-    fc.assert(
+  it('decodes the same on the first and on repeated reads', async () => {
+    await fc.assert(
       fc.property(node, ({ name, ...fields }) => {
         const body = encodeAlive({ ...fields, node: name }).subarray(1);
         for (const config of [

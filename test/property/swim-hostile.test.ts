@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { DatagramFailure, StreamInput } from '../../src/base/machine.ts';
 import * as m from '../../src/swim/messages/messages.ts';
@@ -206,8 +206,8 @@ function survives(node: LoneSwim, steps: readonly Step[]): void {
 }
 
 describe('for any messages from a peer, in any order', () => {
-  it('a node keeps running, keeps its identity and responds', () => {
-    fc.assert(
+  it('a node keeps running, keeps its identity and responds', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.nat(1000), (steps, seed) => {
         survives(loneSwim({ pushPullIntervalMs: 5000, deadNodeReclaimTimeMs: 1000 }, seed), steps);
       }),
@@ -215,9 +215,9 @@ describe('for any messages from a peer, in any order', () => {
     );
   });
 
-  it('a node with keys that also accepts plaintext keeps running', () => {
+  it('a node with keys that also accepts plaintext keeps running', async () => {
     const keyring = new Keyring([], Buffer.from('0123456789abcdef'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         survives(loneSwim({ keyring, gossipVerifyIncoming: false, gossipVerifyOutgoing: false }), steps);
       }),
@@ -225,9 +225,9 @@ describe('for any messages from a peer, in any order', () => {
     );
   });
 
-  it('a node that requires encryption ignores plaintext', () => {
+  it('a node that requires encryption ignores plaintext', async () => {
     const keyring = new Keyring([], Buffer.from('0123456789abcdef'));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(packet, { maxLength: 40 }), (packets) => {
         const node = loneSwim({ keyring });
         for (const bytes of packets) node.receive(bytes);

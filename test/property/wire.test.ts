@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Packr, Unpackr } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
 import { WireError } from '../../src/base/errors.ts';
@@ -45,8 +45,8 @@ function roundTrips<T>(
   encode: (value: T) => Uint8Array,
   decode: (body: Uint8Array) => T,
 ): void {
-  it(title, () => {
-    fc.assert(
+  it(title, async () => {
+    await fc.assert(
       fc.property(arbitrary, (value) => {
         expect(decode(encode(value).subarray(1))).toEqual(value);
       }),
@@ -83,8 +83,8 @@ describe('every message round-trips', () => {
 });
 
 describe('every layer round-trips', () => {
-  it('LZW', () => {
-    fc.assert(
+  it('LZW', async () => {
+    await fc.assert(
       fc.property(payload, (input) => {
         const output = lzwEncode(input) as Uint8Array;
         expect(hex(lzwDecode(output, input.length))).toBe(hex(input));
@@ -92,13 +92,13 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('LZW with a limit aborts exactly when the full output would reach the limit, however repetitive the input', () => {
+  it('LZW with a limit aborts exactly when the full output would reach the limit, however repetitive the input', async () => {
     const alike = fc
       .integer({ min: 1, max: 256 })
       .chain((letters) =>
         fc.uint8Array({ maxLength: 600 }).map((bytes) => bytes.map((byte) => byte % letters)),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(alike, fc.integer({ min: -3, max: 3 }), (input, more) => {
         const whole = (lzwEncode(input) as Uint8Array).length;
         expect(lzwEncode(input, whole + more)?.length).toBe(more > 0 ? whole : undefined);
@@ -107,8 +107,8 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('compressed messages', () => {
-    fc.assert(
+  it('compressed messages', async () => {
+    await fc.assert(
       fc.property(payload, fc.nat(400), (input, limit) => {
         const output = compressMessage(input) as Uint8Array;
         const bounded = compressMessage(input, limit);
@@ -122,8 +122,8 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('compound messages, even when truncated', () => {
-    fc.assert(
+  it('compound messages, even when truncated', async () => {
+    await fc.assert(
       fc.property(fc.array(bytes, { maxLength: 127 }), fc.nat(100), (parts, cut) => {
         const whole = encodeCompound(parts);
         expect(decodeCompound(whole.subarray(1))).toEqual({ parts, truncated: 0 });
@@ -147,8 +147,8 @@ describe('every layer round-trips', () => {
     return envelope({ ...options, keyring });
   };
 
-  it('packets', () => {
-    fc.assert(
+  it('packets', async () => {
+    await fc.assert(
       fc.property(payload, config, fc.boolean(), fc.integer(), (message, options, crc, seed) => {
         fc.pre(message.length > 0 && message[0] !== 12 && message[0] !== 244);
         const sealed = sealPacket(message, made(options), { crc }, seededRandom(seed));
@@ -161,8 +161,8 @@ describe('every layer round-trips', () => {
     );
   });
 
-  it('streams, regardless of chunking', () => {
-    fc.assert(
+  it('streams, regardless of chunking', async () => {
+    await fc.assert(
       fc.property(
         payload,
         config,
@@ -218,9 +218,9 @@ describe("msgpackr agrees with reeve's codec where the dialects overlap", () => 
   });
   const options = { useRecords: false, mapsAsObjects: false, variableMapSize: true };
 
-  it('reeve decodes the output of msgpackr, including str8, bin and every integer type', () => {
+  it('reeve decodes the output of msgpackr, including str8, bin and every integer type', async () => {
     const packr = new Packr(options);
-    fc.assert(
+    await fc.assert(
       fc.property(everything, (value) => {
         const { big, blob } = value;
         const wide = big > 0xffff_ffff ? BigInt(big) : big;
@@ -231,9 +231,9 @@ describe("msgpackr agrees with reeve's codec where the dialects overlap", () => 
     );
   });
 
-  it('msgpackr decodes the output of reeve, except that it reads bytes as strings', () => {
+  it('msgpackr decodes the output of reeve, except that it reads bytes as strings', async () => {
     const unpackr = new Unpackr({ ...options, int64AsType: 'number' });
-    fc.assert(
+    await fc.assert(
       fc.property(everything, (value) => {
         const encoded = k.encode(kind, { ...value, blob: new Uint8Array(0) });
         const list = value.list.length === 0 ? null : value.list;
@@ -242,9 +242,9 @@ describe("msgpackr agrees with reeve's codec where the dialects overlap", () => 
     );
   });
 
-  it('a scan stops exactly at the end of a value that msgpackr encoded', () => {
+  it('a scan stops exactly at the end of a value that msgpackr encoded', async () => {
     const packr = new Packr(options);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         const packed = Buffer.concat([packr.pack(value), Buffer.of(0xc1)]);
         const scan = new ValueScan(0);
@@ -331,8 +331,8 @@ describe('malformed bytes cause only WireErrors', () => {
   const hostile = fc.oneof(mutated, vicious, fc.uint8Array({ maxLength: 500 }));
 
   for (const [title, read] of Object.entries(readers)) {
-    it(title, () => {
-      fc.assert(
+    it(title, async () => {
+      await fc.assert(
         fc.property(hostile, (input) => {
           survive(() => read(input));
           survive(() => read(input.subarray(1)));
@@ -342,8 +342,8 @@ describe('malformed bytes cause only WireErrors', () => {
     });
   }
 
-  it('unpacking drops malformed messages and never throws', () => {
-    fc.assert(
+  it('unpacking drops malformed messages and never throws', async () => {
+    await fc.assert(
       fc.property(hostile, (input) => {
         let count = 0;
         const sink = { message: () => (count += 1), dropped: () => (count += 1) };

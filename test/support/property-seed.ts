@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** Property tests draw the same cases in every run. `REEVE_PROPERTY_SEED` selects others: a number, or `random`. */
 const seed = process.env['REEVE_PROPERTY_SEED'] ?? '1';

@@ -4,7 +4,6 @@ const MAX_REMOVALS = 10;
 
 /**
  * An agent or a script's child may write a file during the removal, which then has to start again.
- * On Node.js 20, `maxRetries` does not help, because it repeats only the final `rmdir`.
  */
 export function removeFolder(folder: string, attempt = 1): void {
   try {

@@ -233,7 +233,7 @@ function cyclesBetween(sources: readonly Source[], folderOf: (path: string) => s
 
 /** Removes the nodes that have no importers or no imports until only cycles remain, and describes the cycles. */
 function cyclesIn(imports: Map<string, readonly string[]>): string[] {
-  for (let before = 0; before !== imports.size; ) {
+  for (let before = 0; before !== imports.size;) {
     before = imports.size;
     const imported = new Set([...imports.values()].flat());
     for (const [path, targets] of imports) {

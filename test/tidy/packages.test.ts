@@ -1,9 +1,10 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ROOT } from '../../scripts/lib/project.mjs';
+import { nodeLicenceOf } from '../../scripts/package/contents.ts';
 import { manualFiles } from '../../scripts/package/manual.ts';
-import { embeddedNodeText, needsLibatomic } from '../../scripts/package/node-support.ts';
+import { embeddedNodeText } from '../../scripts/package/node-support.ts';
 import { removeOtherVersions } from '../../scripts/package/other-versions.ts';
 import { folderOfTest } from '../support/folder.ts';
 
@@ -15,6 +16,17 @@ describe('the packages', () => {
     for (const name of [...old, ...kept]) writeFileSync(join(folder, name), '');
     removeOtherVersions(folder, '0.10.0');
     expect(readdirSync(folder).sort()).toEqual(kept);
+  });
+
+  it('include the licence of Node.js, or link to it with a warning', () => {
+    const bin = join(folderOfTest(), 'bin');
+    mkdirSync(bin);
+    const runtime = { path: join(bin, 'node'), version: 'v26.1.0', arch: 'x64' };
+    const warn = vi.fn();
+    expect(nodeLicenceOf(runtime, warn)).toContain('/blob/v26.1.0/LICENSE');
+    writeFileSync(join(bin, 'LICENSE'), 'the text');
+    expect(nodeLicenceOf(runtime, warn)).toBe('the text');
+    expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('has no licence file'));
   });
 
   it('include every page of the manual that the program names', () => {
@@ -42,14 +54,10 @@ describe('the packages', () => {
     expect(dead).toEqual([]);
   });
 
-  it('depend on libatomic from Node.js 25', () => {
-    expect(['v24.11.0', 'v25.0.0', 'v26.1.0'].map(needsLibatomic)).toEqual([false, true, true]);
-  });
-
   it.each([
-    ['v20.20.2', '2026-04-30', /^Embedding Node.js v20.20.2 .* supported until 2026-04-30\n$/],
-    ['v20.20.2', '2026-05-01', /\nWarning: Node.js 20 is no longer supported/],
-    ['v99.0.0', '2026-05-01', /end-of-life date is unknown\n$/],
+    ['v26.15.1', '2029-04-30', /^Embedding Node.js v26.15.1 .* supported until 2029-04-30\n$/],
+    ['v26.15.1', '2029-05-01', /\nWarning: Node.js 26 is no longer supported/],
+    ['v99.0.0', '2029-05-01', /end-of-life date is unknown\n$/],
   ])('report the support of Node.js %s on %s', (version, day, expected) => {
     expect(embeddedNodeText({ path: '/bin/node', version, arch: 'x64' }, new Date(day))).toMatch(expected);
   });

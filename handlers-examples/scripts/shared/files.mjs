@@ -131,7 +131,7 @@ function writeInPlace(path, text) {
   const bytes = Buffer.from(text, 'latin1');
   const file = openSync(path, 'r+');
   try {
-    for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at, bytes.length - at, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at, bytes.length - at, at);
     ftruncateSync(file, bytes.length);
     fsyncSync(file);
   } finally {

@@ -13,11 +13,7 @@ import type { ConfigValue } from './read/merge.ts';
 import { type ConfigKey, specOf } from './table/table.ts';
 
 export type ShownValue =
-  | string
-  | number
-  | boolean
-  | readonly string[]
-  | { readonly [name: string]: ShownValue };
+  string | number | boolean | readonly string[] | { readonly [name: string]: ShownValue };
 
 const MASK = '***';
 

@@ -88,10 +88,7 @@ export class ReloadRequests implements Feature {
   async #request(): Promise<ReloadRecord> {
     if (this.#refusal !== undefined) throw this.#refusal;
     if (this.#next === undefined) {
-      let settle: (outcome: ReloadOutcome) => void = () => undefined;
-      const outcome = new Promise<ReloadOutcome>((resolve) => {
-        settle = resolve;
-      });
+      const { promise: outcome, resolve: settle } = Promise.withResolvers<ReloadOutcome>();
       this.#next = { outcome, settle };
       this.#wake();
     }

@@ -1,4 +1,4 @@
-// Node.js 20 cannot replace the program of a running process (exec). The PID must not change, because a terminal, a
+// `process.execve` could not return to the old agent if the new one fails. The PID must not change, because a terminal, a
 // service manager or a container watches that PID. The original process therefore stays as the supervisor. The
 // supervisor starts every later agent process as its own child, so repeated restarts do not build a chain of processes.
 //

@@ -86,7 +86,7 @@ export class DutyNotifier {
     const { duty, evaluate, logError } = this.#parts;
     this.#isNotifying = true;
     let failures = 0;
-    for (let transition = duty.pendingTransition; transition !== undefined && !this.#isAbandoned; ) {
+    for (let transition = duty.pendingTransition; transition !== undefined && !this.#isAbandoned;) {
       if (duty.isNotificationDeferred) break;
       duty.beginNotify();
       const error = await this.#runPrograms(transition, failures + 1);

@@ -58,7 +58,7 @@ const LAST_REDIRECTION = new RegExp(raw`(${STREAM})?${OPERATOR}\s*((?:${TARGET_P
 
 /** Returns the command without its trailing output redirections. */
 export function withoutRedirections(command: string): string {
-  for (let rest = command.trim(); ; ) {
+  for (let rest = command.trim(); ;) {
     const shorter = rest.replace(LAST_REDIRECTION, '').trimEnd();
     if (shorter === rest) return rest;
     rest = shorter;

@@ -136,7 +136,7 @@ export async function resolveJoinEntries(
       return entry;
     }),
   ).finally(() => ended.abort());
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     await sleep(TOGETHER_MS, { signal: AbortSignal.any([options.signal, ended.signal]) });
     options.signal.throwIfAborted();
     isLast = ended.signal.aborted;

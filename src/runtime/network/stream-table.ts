@@ -170,7 +170,7 @@ export class StreamTable {
     const entry: Entry = { socket, open, live: true, grace: undefined };
     this.#entries.set(id, entry);
     let failure: StreamFailure = 'reset';
-    socket.on('data', (bytes) => this.#input(id, { type: 'data', bytes }));
+    socket.on('data', (bytes: Buffer) => this.#input(id, { type: 'data', bytes }));
     socket.once('end', () => this.#input(id, { type: 'ended' }));
     socket.on('error', (error) => {
       failure = streamFailure(codeOf(error), entry.open);

@@ -68,7 +68,7 @@ export class RecordCodec {
 
   /** Adds received bytes, and yields each record that is now complete. After a WireError, the connection is unusable. */
   *open(chunk: Uint8Array): Generator<DirectRecord> {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const piece = chunk.subarray(at, at + this.#part.length - this.#filled);
       this.#part.set(piece, this.#filled);
       this.#filled += piece.length;

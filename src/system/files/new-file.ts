@@ -89,7 +89,7 @@ async function setOwner(file: FileHandle, uid: number, gid: number): Promise<voi
 
 /** Writes every byte from the start of the file. A single write call may succeed after writing only some bytes. */
 export async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const { bytesWritten } = await file.write(bytes, at, bytes.length - at, at);
     if (bytesWritten === 0) throw Object.assign(new Error('nothing was written'), { code: 'ENOSPC' });
     at += bytesWritten;

@@ -77,7 +77,7 @@ export function locate(path: string, onForeignLink?: (link: string) => void): Pi
   const names = namesOf(resolve(path));
   let held = hold('/', '/', true);
   try {
-    for (let links = 0; links <= MAX_SYMLINKS; ) {
+    for (let links = 0; links <= MAX_SYMLINKS;) {
       const name = names.shift();
       if (name === undefined) throw new CodedError('ERR_FILE_KIND', 'is a directory');
       const link = linkAt(held, name, onForeignLink);

@@ -46,7 +46,7 @@ export function sharesIn(mountinfo: string): ReadonlySet<string> {
 /** Follows the symlinks of an absolute path until it reaches a share. A path that cannot be resolved counts as local. */
 export function isOnShare(path: string, shares: ReadonlySet<string>): boolean {
   const names = path.split('/');
-  for (let at = '/', links = 0; names.length > 0 && links <= MAX_SYMLINKS; ) {
+  for (let at = '/', links = 0; names.length > 0 && links <= MAX_SYMLINKS;) {
     const next = join(at, names.shift() ?? '');
     if (shares.has(next)) return true;
     const target = tryOr(() => (lstatSync(next).isSymbolicLink() ? readlinkSync(next) : ''), undefined);

@@ -22,8 +22,7 @@ const UNSAVED_FILES = s.list(
 
 /** The content of a JSON state file, or the reason why the file cannot be used. */
 export type JsonFile<T> =
-  | { readonly value: T }
-  | { readonly reason: string; readonly newerVersion?: number | undefined };
+  { readonly value: T } | { readonly reason: string; readonly newerVersion?: number | undefined };
 
 export interface FilesParts {
   readonly disk: Disk | undefined;

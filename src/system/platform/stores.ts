@@ -162,7 +162,7 @@ export class Stores {
     const failed = new Set<Writer>();
     const finish = async (): Promise<void> => {
       // The end of one write may cause another, for example that of a run after the run's input.
-      for (let writers = [...this.#pending]; writers.length > 0 && !this.#closed.signal.aborted; ) {
+      for (let writers = [...this.#pending]; writers.length > 0 && !this.#closed.signal.aborted;) {
         await Promise.all(writers.map(async (writer) => (await writer.flush()) && failed.add(writer)));
         writers = [...this.#pending].filter((writer) => !failed.has(writer));
       }

@@ -87,7 +87,7 @@ class ProcessTree {
     const members = new Map([...table].filter(([pid, status]) => this.#isMarked(pid, status)));
     // Only a descendant of a session's leader can be in that session.
     const sessions = new Set([...members.keys(), ...this.#sessions]);
-    for (let size = -1; size !== members.size; ) {
+    for (let size = -1; size !== members.size;) {
       size = members.size;
       for (const [pid, status] of table) {
         if (!members.has(status.parent) && !sessions.has(status.session)) continue;

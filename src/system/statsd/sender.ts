@@ -132,9 +132,7 @@ export class MetricsSender implements MetricsSink {
   /** Follows a server that may have moved. While its name does not resolve, the current address stays in use. */
   async #reopen(current: string): Promise<void> {
     const { target, lookup } = this.#options;
-    // Without `execve`, a lookup at silent name servers would delay the exit (see `exitProcess`).
-    const canLookUp = Reflect.get(process, 'execve') !== undefined;
-    const found = canLookUp ? await lookup(target.host).catch(() => current) : current;
+    const found = await lookup(target.host).catch(() => current);
     if (this.#isClosed) return;
     void this.#connection?.close();
     await this.#open(found);

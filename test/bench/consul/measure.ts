@@ -65,7 +65,7 @@ async function measure(label: string, block: string, start: (place: AgentPlace) 
     const before = await passing(url);
     const began = performance.now();
     victim.kill();
-    for (let now = before; now.count >= before.count; ) now = await passing(url, now.index);
+    for (let now = before; now.count >= before.count;) now = await passing(url, now.index);
     times.push(Math.round(performance.now() - began));
   }
   print(`${label}: kill -9 until a blocking query returns: median ${median(times)} ms (${times.join(', ')})`);

@@ -77,7 +77,7 @@ export function runCyclic(job: Cyclic): FalsePositives {
   const { blocks } = job;
   const stop = (node: SimNode): void => (blocks ? world.setBlocked(node.address, true) : node.pause());
   const goOn = (node: SimNode): void => (blocks ? world.setBlocked(node.address, false) : node.resume());
-  for (const end = world.now + job.forMs; world.now < end; ) {
+  for (const end = world.now + job.forMs; world.now < end;) {
     for (const node of anomalous) stop(node);
     world.run(job.d);
     for (const node of anomalous) goOn(node);

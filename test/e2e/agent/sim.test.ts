@@ -18,24 +18,19 @@ const WORDS = [
   '--json',
 ];
 
-/** Further Node.js binaries to compare with, separated by colons: `npm run sim -- versions` sets them. */
-const OTHERS = (process.env['REEVE_OTHER_NODES'] ?? '').split(':').filter((path) => path !== '');
-
-async function rehearse(node: string): Promise<string> {
-  const { stdout } = await promisify(execFile)(node, [AGENT, ...WORDS]);
+async function rehearse(): Promise<string> {
+  const { stdout } = await promisify(execFile)(process.execPath, [AGENT, ...WORDS]);
   return stdout;
 }
 
 describe('the installed reeve sim', () => {
-  it('produces a byte-identical report in every process and on every Node.js version tested', async () => {
-    const [first = '', ...others] = await Promise.all(
-      [process.execPath, process.execPath, ...OTHERS].map(rehearse),
-    );
+  it('produces a byte-identical report in every process', async () => {
+    const [first, second] = await Promise.all([rehearse(), rehearse()]);
     expect(JSON.parse(first)).toMatchObject({
       converged: true,
       trace_hash: expect.stringMatching(/^[0-9a-f]{16}$/),
     });
-    for (const other of others) expect(other).toBe(first);
+    expect(second).toBe(first);
   });
 
   it('stops on INT and prints a partial report', async () => {

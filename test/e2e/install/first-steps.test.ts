@@ -17,7 +17,7 @@ for name in bin scripts src packaging handlers-examples LICENSE package.json pac
 mkdir node_modules
 mount --bind "$ROOT/node_modules" node_modules
 echo 'console.log("The compiler has run."); process.exit(1);' > tsc
-mount --bind tsc node_modules/typescript/bin/tsc
+mount --bind tsc node_modules/@typescript/native/bin/tsc
 
 shows() { until grep -q "$2" "$1"; do [ -z "$(grep -s 'compiler has run' "$1")" ]; sleep 0.2; done; }
 trap 'cat one two' EXIT

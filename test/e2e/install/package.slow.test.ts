@@ -233,7 +233,7 @@ describe('the packed package', () => {
     const types = join(ROOT, 'node_modules/@types');
     const options = ['--noEmit', '--strict', '--module', 'nodenext', '--target', 'es2023'];
     const lib = ['--lib', 'es2023,esnext.disposable', '--typeRoots', types, '--types', 'node'];
-    const compiler = join(ROOT, 'node_modules/typescript/bin/tsc');
+    const compiler = join(ROOT, 'node_modules/@typescript/native/bin/tsc');
     const checked = spawnSync(process.execPath, [compiler, ...options, ...lib, 'use.mts', ...examples], {
       cwd: folder,
     });

@@ -7,7 +7,6 @@ import { folderOfTest } from '../../support/folder.ts';
 import { NO_NAMESPACES } from '../../support/host/network.ts';
 
 const POLL = { timeout: 20_000, interval: 100 };
-const HAS_EXECVE = 'execve' in process;
 
 afterEach(stopAll);
 
@@ -38,45 +37,37 @@ async function startAgent(within: readonly string[], name: string, ...flags: str
 
 if (NO_NAMESPACES !== undefined)
   console.warn(`Skipped: silent name servers and bindv6only, because ${NO_NAMESPACES}`);
-else if (!HAS_EXECVE) console.warn('Skipped: silent name servers, because this Node.js lacks process.execve');
 
-describe.skipIf(NO_NAMESPACES !== undefined || !HAS_EXECVE)(
-  'while the name server is silent',
-  { timeout: 25_000 },
-  () => {
-    it.each([
-      ['SIGTERM', 0, 1],
-      ['SIGINT', 2, 0],
-    ] as const)('the agent exits on %s, after %i restarts, with code %i', async (signal, restarts, code) => {
-      const flags = ['-bind=127.0.0.1', '-profile=local', '-retry-join=seed.invalid'];
-      const { agent, cli } = await startAgent(isolated(silentNameServer(30)), 'web1', ...flags);
-      for (let done = 0; done < restarts; done += 1) expect(await cli('restart')).toMatchObject({ code: 0 });
-      expect(await cli('members')).toMatchObject({ code: 0 });
-      agent.kill(signal);
-      expect(await once(agent, 'close')).toEqual([code, null]);
-      expect(agent.output()).not.toContain('execve');
-    });
+describe.skipIf(NO_NAMESPACES !== undefined)('while the name server is silent', { timeout: 25_000 }, () => {
+  it.each([
+    ['SIGTERM', 0, 1],
+    ['SIGINT', 2, 0],
+  ] as const)('the agent exits on %s, after %i restarts, with code %i', async (signal, restarts, code) => {
+    const flags = ['-bind=127.0.0.1', '-profile=local', '-retry-join=seed.invalid'];
+    const { agent, cli } = await startAgent(isolated(silentNameServer(30)), 'web1', ...flags);
+    for (let done = 0; done < restarts; done += 1) expect(await cli('restart')).toMatchObject({ code: 0 });
+    expect(await cli('members')).toMatchObject({ code: 0 });
+    agent.kill(signal);
+    expect(await once(agent, 'close')).toEqual([code, null]);
+    expect(agent.output()).not.toContain('execve');
+  });
 
-    it.each([
-      ['at once', () => silentNameServer(30)],
-      [
-        'after the lookup if no shell can run',
-        () => `${silentNameServer(1)}; mount --bind /dev/null /bin/sh`,
-      ],
-    ])('a process runs its exit listeners, and exits with its code %s', async (_title, setup) => {
-      const program = `import { lookup } from 'node:dns'; import { writeSync } from 'node:fs';
+  it.each([
+    ['at once', () => silentNameServer(30)],
+    ['after the lookup if no shell can run', () => `${silentNameServer(1)}; mount --bind /dev/null /bin/sh`],
+  ])('a process runs its exit listeners, and exits with its code %s', async (_title, setup) => {
+    const program = `import { lookup } from 'node:dns'; import { writeSync } from 'node:fs';
       import { exitProcess } from './src/system/stalled-exit.ts';
       process.once('exit', () => writeSync(1, 'last words'));
       lookup('seed.invalid', () => {});
       setTimeout(exitProcess, 100, 3);`;
-      const node = [process.execPath, '--experimental-strip-types', '--input-type=module', '-e', program];
-      expect(await runProgram([...isolated(setup()), ...node])).toMatchObject({
-        code: 3,
-        stdout: 'last words',
-      });
+    const node = [process.execPath, '--experimental-strip-types', '--input-type=module', '-e', program];
+    expect(await runProgram([...isolated(setup()), ...node])).toMatchObject({
+      code: 3,
+      stdout: 'last words',
     });
-  },
-);
+  });
+});
 
 describe.skipIf(NO_NAMESPACES !== undefined)('with net.ipv6.bindv6only', () => {
   it('the default bind exchanges IPv4 datagrams, also after a restart', async () => {

@@ -85,7 +85,7 @@ const records: Target = {
     const { id, written } = lone.accept(REQUEST);
     const nonces = { local: nonce, remote: decodeFrame(written[0] ?? NO_BYTES).challenge };
     const codec = new RecordCodec(envelopeOf(swimConfig('b', HERE, STILL)), seededRandom(1), nonces);
-    for (let at = 0; at + 2 <= input.length; ) {
+    for (let at = 0; at + 2 <= input.length;) {
       const [length = 0, type = 0] = input.subarray(at, at + 2);
       const body = input.subarray(at + 2, at + 2 + length);
       at += 2 + length;

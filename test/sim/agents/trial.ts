@@ -126,7 +126,7 @@ async function applyFaults(stage: Stage, options: TrialOptions): Promise<void> {
     host.backup = new Map(host.machine.disk.files);
   };
   hosts.forEach(backUp);
-  for (const endAt = world.now + faultPeriodMs; world.now < endAt && stage.violation === undefined; ) {
+  for (const endAt = world.now + faultPeriodMs; world.now < endAt && stage.violation === undefined;) {
     const favorite = random.below(2) === 0 ? pick(random, workloads)?.favorite?.() : undefined;
     const host = favorite ?? pick(random, hosts);
     const forMs = pick(random, faultLengthsMs);

@@ -32,7 +32,7 @@ export function shrink(scenario: Scenario, stillFails: StillFails): Scenario {
     best = candidate;
     return true;
   };
-  for (let before: Scenario | undefined; before !== best && left > 0; ) {
+  for (let before: Scenario | undefined; before !== best && left > 0;) {
     before = best;
     fewerSteps(() => best, accept);
     while (best.size > 1 && accept(withoutLastNode(best)));
@@ -53,7 +53,7 @@ function fewerSteps(current: () => Scenario, accept: (candidate: Scenario) => bo
     chunk >= 1;
     chunk = chunk === 1 ? 0 : Math.ceil(chunk / 2)
   ) {
-    for (let from = 0; from < current().steps.length; ) {
+    for (let from = 0; from < current().steps.length;) {
       const { steps } = current();
       const kept = [...steps.slice(0, from), ...steps.slice(from + chunk)];
       if (!accept({ ...current(), steps: kept })) from += chunk;

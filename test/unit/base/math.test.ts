@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { log, log2, log10 } from '../../../src/base/math.ts';
 
@@ -20,8 +20,8 @@ describe('logarithms', () => {
     ['log', log, Math.log],
     ['log2', log2, Math.log2],
     ['log10', log10, Math.log10],
-  ] as const)('%s matches the JavaScript engine except for the last bits', (_name, ours, theirs) => {
-    fc.assert(fc.property(positive, (x) => ulps(ours(x), theirs(x)) <= 3));
+  ] as const)('%s matches the JavaScript engine except for the last bits', async (_name, ours, theirs) => {
+    await fc.assert(fc.property(positive, (x) => ulps(ours(x), theirs(x)) <= 3));
     for (const x of [Number.NaN, -1, 0, Number.POSITIVE_INFINITY]) expect(ours(x)).toBe(theirs(x));
   });
 

@@ -54,7 +54,7 @@ function fixturesOf(recipe: string): readonly (readonly [string, Fixture, string
 function records(text: string, record: RegExp): readonly RegExpExecArray[] {
   const found: RegExpExecArray[] = [];
   const sticky = new RegExp(record, 'y');
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const one = sticky.exec(text);
     if (one === null) throw new Error(`no record at ${JSON.stringify(text.slice(at, at + 80))}`);
     found.push(one);

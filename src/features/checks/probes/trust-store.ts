@@ -1,4 +1,4 @@
-// The certificate authorities that HTTPS checks trust. Node.js 20 does not read the host's trust store automatically.
+// The certificate authorities that HTTPS checks trust. Node.js reads the host's trust store only once, and would miss a new CA.
 
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';

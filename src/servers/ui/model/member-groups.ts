@@ -94,7 +94,7 @@ function spanningTree(placed: readonly Placed[]): Step[] {
   const origins = new Int32Array(placed.length);
   const open = Int32Array.from(placed, (_, index) => index);
   const steps: Step[] = [];
-  for (let left = placed.length, place = 0; left > 0; ) {
+  for (let left = placed.length, place = 0; left > 0;) {
     const to = open[place] ?? 0;
     steps.push({
       from: origins[to] ?? 0,

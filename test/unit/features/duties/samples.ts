@@ -68,7 +68,7 @@ export class Subject {
 
   /** Lets time pass as a host does, with a look each second, and its program done at once. */
   run(ms: number): this {
-    for (const end = this.now + ms; this.now < end; ) {
+    for (const end = this.now + ms; this.now < end;) {
       this.now = Math.min(end, this.now + 1_000);
       this.look();
     }

@@ -138,7 +138,7 @@ it('escapes and limits an answer, and keeps its worst problem', async () => {
   expect(problems.at(-1)?.text).toBe('68 more problems omitted');
 });
 
-it('waits longer for a distant member, and as long for one whose distance is unknown', async () => {
+it('also waits by distance for the answer of a single member', async () => {
   const peers = ['near', 'far', 'new'].map((name) => reeve(name));
   const { survey, state } = rig(peers, {});
   for (const peer of peers) await survey.answerOf(peer);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { unifiedDiff } from '../../../../src/features/render/diff.ts';
 
@@ -59,11 +59,11 @@ describe('a unified diff', () => {
     expect(unifiedDiff('/f', 'a', 'a\n')).toContain('-a\n\\ No newline at end of file\n+a');
   });
 
-  it('turns one text into the other', () => {
+  it('turns one text into the other', async () => {
     const text = fc
       .array(fc.constantFrom('a', 'b', 'c', 'd'), { maxLength: 30 })
       .map((lines) => lines.map((line) => `${line}\n`).join(''));
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (before, after) => {
         expect(before === after ? before : patched(before, unifiedDiff('/f', before, after))).toBe(after);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MembershipViews } from '../../../../src/sim/run/membership-views.ts';
 
@@ -20,9 +20,9 @@ function counted(beliefs: MembershipViews) {
 }
 
 describe('MembershipViews', () => {
-  it('sums match a count over every pair after any sequence of starts, stops and status changes', () => {
+  it('sums match a count over every pair after any sequence of starts, stops and status changes', async () => {
     const step = fc.tuple(fc.nat(3), fc.nat(SIZE - 1), fc.nat(SIZE - 1), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
         let told = true;
         const beliefs: MembershipViews = new MembershipViews(SIZE, {

@@ -143,26 +143,7 @@ describe('statsd', () => {
     expect(sink.dropped).toBe(0);
   });
 
-  function setExecve(value: unknown): void {
-    const before = Reflect.get(process, 'execve');
-    Reflect.set(process, 'execve', value);
-    onTestFinished(() => void Reflect.set(process, 'execve', before));
-  }
-
-  it('is not looked up again if a lookup could delay the exit', async () => {
-    setExecve(undefined);
-    const reopening = holdTimers(5_000);
-    const answers = vi.fn(async () => '127.0.0.2');
-    const target = { host: 'stats', port: 1 };
-    const sink = new MetricsSender('statsd', { target, lookup: answers, onError: vi.fn() });
-    sink.line('refused:1.000000|c\n');
-    await reopening.expire();
-    await sink.close();
-    expect(answers).toHaveBeenCalledTimes(1);
-  });
-
   it('is looked up again only while it refuses packets, also after a failed lookup', async () => {
-    setExecve(vi.fn());
     const server = createSocket('udp4').bind(0, '127.0.0.1');
     onTestFinished(() => void server.close());
     await once(server, 'listening');

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { recover, writeInPlace } from '../../../../../src/features/render/file/in-place.ts';
 import { openTarget } from '../../../../../src/features/render/file/target.ts';
@@ -77,7 +77,7 @@ describe('a write in place', () => {
   it('is whole or undone after any interruption: at each byte, before and after the cut', async () => {
     const content = fc.string({ unit: fc.constantFrom('a', 'b', '\n', '\xff'), maxLength: 12 });
     await fc.assert(
-      fc.asyncProperty(content, content, fc.nat(), async (before, after, at) => {
+      fc.property(content, content, fc.nat(), async (before, after, at) => {
         const cut = at % (after.length + 1);
         const torn = after.slice(0, cut) + before.slice(cut);
         const paths = await interrupted(before, after, torn);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asContinued } from '../../../../../src/features/render/file/overwrite-recovery.ts';
 
@@ -41,9 +41,9 @@ describe('a file that another writer continues to write', () => {
     expect(meant(now)).toBeUndefined();
   });
 
-  it('keeps every line of the other writer, whatever it contains', () => {
+  it('keeps every line of the other writer, whatever it contains', async () => {
     const line = fc.string({ unit: fc.constantFrom('1', '0', '.', ' ', 'a', '#'), maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(line, { maxLength: 4 }),
         fc.array(line, { minLength: 1, maxLength: 6 }),

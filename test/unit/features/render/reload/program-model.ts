@@ -78,7 +78,7 @@ export async function pass(ms: number, check = () => {}): Promise<void> {
     isOver = true;
   }, ms);
   while (!isOver) {
-    for (let calm = 0; calm < 4; ) {
+    for (let calm = 0; calm < 4;) {
       await new Promise(setImmediate);
       const active = process.getActiveResourcesInfo().join();
       const usesDisk = /FSReq|CloseReq/.test(active);

@@ -85,7 +85,7 @@ it('the agent does other work between the pipelined requests of an unprivileged 
   const backend = new FakeBackend();
   backend.members = () => {
     turnsOfRequests.push(turn);
-    for (const end = performance.now() + 10; performance.now() < end; );
+    for (const end = performance.now() + 10; performance.now() < end;);
     return [];
   };
   await using rigged = await rig({ userOf: () => Promise.resolve(12_345) }, backend);

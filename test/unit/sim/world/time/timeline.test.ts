@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Timeline } from '../../../../../src/sim/world/time/timeline.ts';
 
 describe('the timeline', () => {
-  it('runs items in time order, and those of one instant in the order they were scheduled', () => {
-    fc.assert(
+  it('runs items in time order, and those of one instant in the order they were scheduled', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(20), { maxLength: 3_000 }), (instants) => {
         const timeline = new Timeline();
         const seen: number[] = [];
@@ -41,9 +41,9 @@ describe('the timeline', () => {
     expect(timeline.nextAt).toBe(Number.POSITIVE_INFINITY);
   });
 
-  it('wakes each host at the last instant set for it, and none that was taken away', () => {
+  it('wakes each host at the last instant set for it, and none that was taken away', async () => {
     const change = fc.record({ host: fc.nat(600), at: fc.option(fc.nat(50)) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { maxLength: 1_500 }), (changes) => {
         const timeline = new Timeline();
         const woken: number[] = [];

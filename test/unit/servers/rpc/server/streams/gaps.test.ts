@@ -32,8 +32,8 @@ function play(steps: readonly boolean[]): { told: (number | { gap: number })[]; 
 }
 
 describe('gaps', () => {
-  it('appear exactly where items are missing, and count them', () => {
-    assert(
+  it('appear exactly where items are missing, and count them', async () => {
+    await assert(
       property(fc.array(fc.boolean(), { maxLength: 60 }), (steps) => {
         const { told, offered } = play(steps);
         let next = 0;
