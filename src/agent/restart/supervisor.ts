@@ -1,6 +1,6 @@
-// `process.execve` could not return to the old agent if the new one fails. The PID must not change, because a terminal, a
-// service manager or a container watches that PID. The original process therefore stays as the supervisor. The
-// supervisor starts every later agent process as its own child, so repeated restarts do not build a chain of processes.
+// The PID must not change, because a terminal, a service manager or a container watches that PID. After
+// `process.execve`, the old agent could not continue if the new one failed. The original process therefore stays as the
+// supervisor. It starts every later agent process as its own child, so repeated restarts do not build a chain.
 //
 // The supervisor keeps running its old code after an upgrade. The messages below must therefore never change.
 
