@@ -36,7 +36,7 @@ it(
     proxy.write(`:8080 {\nbind ${HOST}\nreverse_proxy {\n${upstreams}\n${own}\n}\n}`);
     proxy.start();
     const status = async (path = '/') => (await fetch(`http://${proxy.address}${path}`)).status;
-    await expect.poll(status).toBe(200);
+    await expect.poll(() => status()).toBe(200);
 
     const first = status();
     await once(app, 'request');
