@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { AGENT, reeveOutput } from '../../support/agents.ts';
 import { makeRelease } from '../../support/host/release.ts';
@@ -67,6 +67,7 @@ describe.runIf(canRun)("Debian's init script (skipped without root or the packag
     const values = {
       DAEMON: join(folder, 'serf'),
       DAEMON_ARGS: `"-bind=${IP} -rpc-addr=${IP}:7373 -profile=local"`,
+      PATH: `${dirname(process.execPath)}:/sbin:/usr/sbin:/bin:/usr/bin`,
       PIDFILE: pidFile,
       USER: 'root',
       GROUP: 'root',
