@@ -24,7 +24,7 @@ export const COMMITS = {
   '1.0.0': '3126d5f6',
   '1.1.0': 'bc00093f',
   '2.0.0': '0d6cfdc2',
-  '3.0.0': '17f54c63',
+  '3.0.0': '9d18d6e57',
 };
 
 export const RELEASES = Object.keys(COMMITS);
