@@ -25,6 +25,7 @@ const FEATURES = {
   services: [...BELOW_FEATURES, 'checks', 'maintenance'],
   settings: [...BELOW_FEATURES, 'settings/core'],
   duties: [...BELOW_FEATURES, 'duties/core'],
+  drain: BELOW_FEATURES,
   jobs: [...BELOW_FEATURES, 'jobs/core'],
   render: [...BELOW_FEATURES, 'render/core'],
   handlers: [...BELOW_FEATURES, 'handlers/ledger'],

@@ -3,13 +3,16 @@ import type { JobPlan } from '../../../api/jobs.ts';
 import type { ServiceCatalog } from '../../../api/services.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import type { SharedService } from '../core/messages.ts';
-import type { DrainService } from '../drain/service.ts';
 
 /** The record travels with each start request, so its size is limited. Further entries are omitted. */
 const MAX_SERVICES = 2_048;
 const MAX_TARGET_ENTRIES = 20_000;
 
-export interface SharedServicesSource extends Pick<DrainService, 'unlistedServices'> {
+export interface SharedServicesSource {
+  readonly unlistedServices: (
+    members: readonly string[],
+    job: string,
+  ) => Promise<ReadonlyMap<string, readonly string[]>>;
   readonly members: ReadonlyMap<string, MemberInfo>;
   readonly services: Pick<ServiceCatalog, 'names' | 'instances'>;
 }

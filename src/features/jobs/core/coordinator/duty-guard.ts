@@ -1,12 +1,10 @@
 import { type DutyAvailability, exclusionText } from '../../../../api/duties.ts';
+import { lostMajority } from '../../../../api/voters.ts';
 import { listed } from '../../../../base/format.ts';
 import type { Millis } from '../../../../base/machine.ts';
 import type { ProtectedDuty, Run } from '../messages.ts';
-import { majorityOf } from './order.ts';
 import type { CoordinatorParts } from './parts.ts';
 
-/** With fewer voters, the majority needs every voter, so waiting would never allow a reboot. */
-export const MIN_PROTECTED_VOTERS = 3;
 /** The candidates are asked again if their answers are older than this. */
 const MAX_ANSWER_AGE_MS = 1_000;
 const OVERRIDE = "see 'reeve duty', or override this with -min-healthy=0";
@@ -132,18 +130,6 @@ export class DutyGuard {
       notVoting.includes(voter) || !this.#isAlive(voter) || (this.#busy.has(voter) && this.#reboots(voter));
     return lostMajority(node, { name, voters }, isMissing);
   }
-}
-
-/** Describes how a reboot of the member would cost the duty its majority. Returns undefined if it would not. */
-export function lostMajority(
-  node: string,
-  { name, voters }: Pick<ProtectedDuty, 'name' | 'voters'>,
-  isMissing: (voter: string) => boolean,
-): string | undefined {
-  if (voters.length < MIN_PROTECTED_VOTERS || !voters.includes(node)) return undefined;
-  const missing = voters.filter((voter) => voter !== node && isMissing(voter));
-  if (voters.length - missing.length - 1 >= majorityOf(voters)) return undefined;
-  return `rebooting ${node} would leave the duty '${name}' without a majority of its ${voters.length} voters (unavailable: ${listed(missing)})`;
 }
 
 /** The reported voters replace the known voters, because an operator may have replaced a dead voter since. */

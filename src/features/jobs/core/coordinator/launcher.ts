@@ -1,8 +1,8 @@
+import type { DrainPeers } from '../../../../api/drain.ts';
 import type { TargetState } from '../../../../api/jobs.ts';
 import { CodedError } from '../../../../base/errors.ts';
 import type { Millis } from '../../../../base/machine.ts';
 import type { Settled } from '../link.ts';
-import type { DrainPeers } from '../messages.ts';
 import type { RunContext } from './context.ts';
 import { obstacleOf } from './parts.ts';
 import type { TargetSession } from './target-session.ts';

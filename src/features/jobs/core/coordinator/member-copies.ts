@@ -1,7 +1,8 @@
 // Members store a run's cancellation and its final summary. If the coordinator crashes before it has saved either, its
 // next process finds them there, and does not start the job on the targets that were reported as not started.
 
-import type { DrainPeers, JobMessage, JobReply, Run, SavedRun } from '../messages.ts';
+import type { DrainPeers } from '../../../../api/drain.ts';
+import type { JobMessage, JobReply, Run, SavedRun } from '../messages.ts';
 import type { RunContext } from './context.ts';
 import type { TargetSession } from './target-session.ts';
 

@@ -1,5 +1,5 @@
-import { type Clock, sleep } from '../../../system/platform/clock.ts';
-import type { WaitOptions } from './service.ts';
+import type { WaitOptions } from '../../feature-api/drain.ts';
+import { type Clock, sleep } from '../../system/platform/clock.ts';
 import { startPollTimeout } from './timeout.ts';
 
 /** Calls `read` until it returns no problems. Resolves with the remaining problems if the timeout expires first. */

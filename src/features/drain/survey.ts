@@ -1,13 +1,12 @@
-import { formatDuration } from '../../../base/duration.ts';
-import { listed } from '../../../base/format.ts';
-import { isAbsentEphemeral } from '../../../events/ephemeral.ts';
-import type { MemberInfo } from '../../../events/event.ts';
-import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
-import type { DrainPeers } from '../core/messages.ts';
-import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
-import type { DrainSurvey } from './service.ts';
-
-export const NO_PEERS: DrainPeers = { balancers: [], legacy: false, dnsTtlMs: 0 };
+import type { DrainPeers } from '../../api/drain.ts';
+import { LEGACY_DRAIN_WAIT_MS, NO_PEERS } from '../../api/drain.ts';
+import { formatDuration } from '../../base/duration.ts';
+import { listed } from '../../base/format.ts';
+import { isAbsentEphemeral } from '../../events/ephemeral.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import type { DrainSurvey } from '../../feature-api/drain.ts';
+import { type Answer, askEach } from '../../system/platform/ask.ts';
+import type { DrainReply, SendDrainRequest } from './messages.ts';
 
 /** Returns the members that are expected back, but have stopped or have not been seen since this agent started. */
 export function stoppedMembers(
@@ -24,7 +23,7 @@ export function stoppedMembers(
 export class Survey {
   readonly #send: SendDrainRequest;
   readonly #signal: AbortSignal;
-  readonly #answers = new Map<string, Answer<'drain-survey'>>();
+  readonly #answers = new Map<string, Answer<DrainReply<'drain-survey'>>>();
   /** Serializes the updates, so that a caller never gets a result while members are still being asked. */
   #updates: Promise<void> = Promise.resolve();
 

@@ -1,7 +1,7 @@
-import type { ClusterEvent, MemberInfo } from '../../../events/event.ts';
-import type { FeatureHost } from '../../../feature-api/feature-host.ts';
-import type { Requests } from '../../../system/platform/topics.ts';
-import { type Balancer, mayList, routesRequests } from '../../../view-policy/balancer.ts';
+import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import type { Requests } from '../../system/platform/topics.ts';
+import { type Balancer, mayList, routesRequests } from '../../view-policy/balancer.ts';
 import type { DrainerParts } from './drainer.ts';
 import { Listings } from './listings.ts';
 import type { DRAIN_MESSAGES } from './messages.ts';

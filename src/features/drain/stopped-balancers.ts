@@ -1,8 +1,8 @@
-import * as s from '../../../api/schema.ts';
-import type { Millis } from '../../../base/machine.ts';
-import { keepNewest } from '../../../base/newest.ts';
-import type { Cancel } from '../../../system/platform/clock.ts';
-import type { Store, Stores } from '../../../system/platform/stores.ts';
+import * as s from '../../api/schema.ts';
+import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
+import type { Cancel } from '../../system/platform/clock.ts';
+import type { Store, Stores } from '../../system/platform/stores.ts';
 import type { DrainerParts } from './drainer.ts';
 import { MAX_BALANCERS } from './listings.ts';
 

@@ -1,13 +1,13 @@
 // A balancer whose agent crashes cannot say which hosts its proxy still serves. It therefore notifies each host in advance.
 
-import * as s from '../../../api/schema.ts';
-import { type Backoff, backoffMs } from '../../../base/backoff.ts';
-import type { Millis } from '../../../base/machine.ts';
-import { keepNewest } from '../../../base/newest.ts';
-import type { MemberInfo } from '../../../events/event.ts';
-import type { Cancel } from '../../../system/platform/clock.ts';
-import type { Store, Stores } from '../../../system/platform/stores.ts';
-import { askEach } from './ask.ts';
+import * as s from '../../api/schema.ts';
+import { type Backoff, backoffMs } from '../../base/backoff.ts';
+import type { Millis } from '../../base/machine.ts';
+import { keepNewest } from '../../base/newest.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import { askEach } from '../../system/platform/ask.ts';
+import type { Cancel } from '../../system/platform/clock.ts';
+import type { Store, Stores } from '../../system/platform/stores.ts';
 import type { DrainerParts } from './drainer.ts';
 
 export const MAX_BALANCERS = 1_024;

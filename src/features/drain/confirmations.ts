@@ -1,8 +1,9 @@
-import { formatDuration } from '../../../base/duration.ts';
-import { plural } from '../../../base/text.ts';
-import { type Clock, sleep } from '../../../system/platform/clock.ts';
-import { type Answer, askEach, type SendDrainRequest } from './ask.ts';
-import type { WaitOptions } from './service.ts';
+import { formatDuration } from '../../base/duration.ts';
+import { plural } from '../../base/text.ts';
+import type { WaitOptions } from '../../feature-api/drain.ts';
+import { type Answer, askEach } from '../../system/platform/ask.ts';
+import { type Clock, sleep } from '../../system/platform/clock.ts';
+import type { DrainReply, SendDrainRequest } from './messages.ts';
 import { startPollTimeout } from './timeout.ts';
 
 /**
@@ -63,7 +64,7 @@ export async function collectConfirmations(
   const ports = new Set<number>();
   let hasLegacy = false;
   let dnsTtlMs = 0;
-  const onAnswer = (member: string, answer: Answer<'drain-confirm'>): void => {
+  const onAnswer = (member: string, answer: Answer<DrainReply<'drain-confirm'>>): void => {
     if (answer.kind === 'legacy') hasLegacy = true;
     const reply = answer.kind === 'reply' ? answer.reply : undefined;
     dnsTtlMs = Math.max(dnsTtlMs, reply?.dnsTtlMs ?? 0);
@@ -114,7 +115,7 @@ export async function collectConfirmations(
   };
 }
 
-function obstacleIn(answer: Answer<'drain-confirm'>): string | undefined {
+function obstacleIn(answer: Answer<DrainReply<'drain-confirm'>>): string | undefined {
   if (answer.kind === 'silent') return `${NO_ANSWER} (${answer.reason})`;
   return answer.kind === 'reply' ? answer.reply.obstacle : undefined;
 }

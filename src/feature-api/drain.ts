@@ -1,8 +1,26 @@
-import type { JobCandidate } from '../../../api/jobs.ts';
-import type { DrainPeers } from '../core/messages.ts';
-import type { CheckSelection } from '../core/target/parts.ts';
-import type { Baseline, RunningPrograms } from '../core/target/run-records.ts';
-import type { InspectedTargets } from './inspect-targets.ts';
+import type { Baseline, CheckSelection, DrainPeers, RunningPrograms } from '../api/drain.ts';
+import type { Millis } from '../base/machine.ts';
+import type { Unsaved } from '../system/platform/writer.ts';
+
+/** After this time, a check that still fails affects only what it always affects, and no longer the whole host. */
+export const MAX_CHECKS_WAIT_MS: Millis = 60_000;
+
+export interface CheckState {
+  readonly name: string;
+  /** The names of the check's services, in lower case. Empty for a check of the whole host. */
+  readonly services: readonly string[];
+  readonly isFailing: boolean;
+}
+
+/** The maintenance mode that a job controls. */
+export interface JobMaintenance {
+  readonly isKeptByJob: boolean;
+  readonly jobReason: string | undefined;
+  /** During the maintenance of a shutdown, the checks that passed before it. */
+  readonly shutdownChecks: readonly string[] | undefined;
+  beginForJob(reason: string): Promise<Unsaved>;
+  endForJob(): Promise<Unsaved>;
+}
 
 /** What a coordinator has learned about the members that may send traffic to the run's targets. */
 export interface DrainSurvey {
@@ -36,10 +54,6 @@ export interface DrainService {
    * Rejects only if the signal is aborted.
    */
   survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey>;
-  /** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */
-  unlistedServices(members: readonly string[], job: string): Promise<ReadonlyMap<string, readonly string[]>>;
-  /** Returns the plan's warnings and refusals for the targets that answer promptly. Rejects with `ERR_JOB_TARGETS`. */
-  inspectTargets(job: string, targets: readonly JobCandidate[]): Promise<InspectedTargets>;
   /** Rejects with `ERR_JOB_TARGETS` if the agent is down on a balancer that lists one of the targets. */
   requireBalancers(targets: readonly string[]): Promise<void>;
   /** Returns the state of this host that the later steps need. Call it before `enter`, with the names from `-service`. */

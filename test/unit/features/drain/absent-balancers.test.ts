@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { messageOf } from '../../../../../src/base/errors.ts';
-import { routesRequests } from '../../../../../src/view-policy/balancer.ts';
-import { viewFilter } from '../../../../../src/view-policy/view.ts';
-import { featuresOf, simulatedAgents } from '../../../agent/simulated.ts';
+import { messageOf } from '../../../../src/base/errors.ts';
+import { routesRequests } from '../../../../src/view-policy/balancer.ts';
+import { viewFilter } from '../../../../src/view-policy/view.ts';
+import { featuresOf, simulatedAgents } from '../../agent/simulated.ts';
 
 const WEB = new Map([['role', 'web']]);
 const REFUSED = /^Nothing was started.* on n1, .*run: reeve force-leave n1$/;

@@ -1,13 +1,14 @@
 // A proxy keeps running without its agent, and then keeps sending requests to a drained host.
 
-import { CodedError } from '../../../base/errors.ts';
-import { listed } from '../../../base/format.ts';
-import { nameWord } from '../../../base/text.ts';
-import { isEphemeral } from '../../../events/ephemeral.ts';
-import type { MemberInfo } from '../../../events/event.ts';
-import type { Clock } from '../../../system/platform/clock.ts';
-import { isInMaintenance } from '../../../view-policy/balancer.ts';
-import { askBriefly, type SendDrainRequest } from './ask.ts';
+import { CodedError } from '../../base/errors.ts';
+import { listed } from '../../base/format.ts';
+import { nameWord } from '../../base/text.ts';
+import { isEphemeral } from '../../events/ephemeral.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import { askBriefly } from '../../system/platform/ask.ts';
+import type { Clock } from '../../system/platform/clock.ts';
+import { isInMaintenance } from '../../view-policy/balancer.ts';
+import type { SendDrainRequest } from './messages.ts';
 
 interface Parts {
   readonly clock: Clock;

@@ -1,13 +1,18 @@
 import type { JobCandidate, Selector } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { listed } from '../../../base/format.ts';
+import { askBriefly, askEach, type Send } from '../../../system/platform/ask.ts';
 import type { Clock } from '../../../system/platform/clock.ts';
+import type { PLAN_MESSAGES, PlanReply } from '../core/plan-messages.ts';
 import { UNDECLARED_REBOOT } from '../reboot-command.ts';
 import { UNSIGNED_JOB_REFUSAL } from '../signing/unsigned.ts';
-import { askBriefly, type SendDrainRequest } from './ask.ts';
-import type { DrainReply } from './messages.ts';
 
-export interface InspectedTargets {
+export interface PlanParts {
+  readonly clock: Clock;
+  readonly send: Send<typeof PLAN_MESSAGES>;
+}
+
+interface InspectedTargets {
   /** The given targets. One that would refuse the job has an `obstacle`. */
   readonly targets: readonly JobCandidate[];
   readonly warnings: readonly string[];
@@ -17,7 +22,7 @@ export interface InspectedTargets {
 
 /** Asks the targets how they have configured the job. Throws `ERR_JOB_TARGETS` if they could all be rebooting at once. */
 export async function inspectTargets(
-  parts: { readonly clock: Clock; readonly send: SendDrainRequest },
+  parts: PlanParts,
   job: string,
   targets: readonly JobCandidate[],
 ): Promise<InspectedTargets> {
@@ -42,7 +47,23 @@ export async function inspectTargets(
   };
 }
 
-function withRefusal(target: JobCandidate, reply: DrainReply<'drain-inspect'> | undefined): JobCandidate {
+function withRefusal(target: JobCandidate, reply: PlanReply<'drain-inspect'> | undefined): JobCandidate {
   if (reply?.lacksSigners !== true) return target;
   return { ...target, obstacle: { state: 'refused', reason: UNSIGNED_JOB_REFUSAL } };
+}
+
+/** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */
+export async function unlistedServices(
+  { send }: PlanParts,
+  members: readonly string[],
+  job: string,
+): Promise<ReadonlyMap<string, readonly string[]>> {
+  const found = new Map<string, readonly string[]>();
+  await askEach(send, members, {
+    topic: 'drain-unlisted',
+    message: { job },
+    signal: AbortSignal.any([]),
+    onAnswer: (member, answer) => answer.kind === 'reply' && found.set(member, answer.reply.services),
+  });
+  return found;
 }

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { viewFilter } from '../../../../../src/view-policy/view.ts';
-import { featuresOf, simulatedAgents } from '../../../agent/simulated.ts';
+import { viewFilter } from '../../../../src/view-policy/view.ts';
+import { featuresOf, simulatedAgents } from '../../agent/simulated.ts';
 
 const LONG = 'x'.repeat(800);
 

@@ -1,47 +1,14 @@
 // Builds this member's replies to the requests of a drain.
 
-import { MAINT_TAG } from '../../../api/service.ts';
-import type { MemberInfo } from '../../../events/event.ts';
-import type { Balancer } from '../../../view-policy/balancer.ts';
-import type { JobSpec } from '../config.ts';
-import { hasUndeclaredReboot, rebootsAtOnce } from '../reboot-command.ts';
-import { type GossipKeyConfig, lacksSigners } from '../signing/unsigned.ts';
+import { MAINT_TAG } from '../../api/service.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import type { Balancer } from '../../view-policy/balancer.ts';
 import type { DrainReply } from './messages.ts';
 
 export interface LocalBalancers {
   readonly balancers: readonly Balancer[];
   /** The TTL of this member's DNS server. Undefined if this member serves neither DNS nor the Consul API. */
   readonly dnsTtlMs: number | undefined;
-}
-
-export interface CheckState {
-  readonly name: string;
-  /** The names of the check's services, in lower case. Empty for a check of the whole host. */
-  readonly services: readonly string[];
-  readonly isFailing: boolean;
-}
-
-/** @param listed the checks that the job lists */
-export function unlistedReply(
-  checks: readonly CheckState[],
-  listed: readonly string[] | undefined,
-): DrainReply<'drain-unlisted'> {
-  const omitted = checks.filter(({ name }) => listed?.includes(name) === false);
-  return { services: [...new Set(omitted.flatMap(({ services }) => services))] };
-}
-
-export function inspectReply(
-  checks: readonly CheckState[],
-  job: JobSpec | undefined,
-  started: GossipKeyConfig,
-): DrainReply<'drain-inspect'> {
-  return {
-    lacksChecks: job !== undefined && (job.drain || job.reboot) && (job.checks ?? checks).length === 0,
-    hasUndeclaredReboot: job !== undefined && hasUndeclaredReboot(job),
-    rebootsAtOnce: job !== undefined && rebootsAtOnce(job),
-    lacksSigners: job !== undefined && lacksSigners(job, started),
-    ...(job?.selector && { selector: job.selector }),
-  };
 }
 
 export function surveyReply({

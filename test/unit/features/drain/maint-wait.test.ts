@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { messageOf } from '../../../../../src/base/errors.ts';
-import { awaitMaintenance } from '../../../../../src/features/jobs/drain/maint-wait.ts';
-import { StoppedBalancers } from '../../../../../src/features/jobs/drain/stopped-balancers.ts';
-import { virtualHost } from '../../../../support/platform.ts';
-import { member } from '../../../view-policy/samples.ts';
+import { messageOf } from '../../../../src/base/errors.ts';
+import { awaitMaintenance } from '../../../../src/features/drain/maint-wait.ts';
+import { StoppedBalancers } from '../../../../src/features/drain/stopped-balancers.ts';
+import { virtualHost } from '../../../support/platform.ts';
+import { member } from '../../view-policy/samples.ts';
 
 const STOPPED = member('lb', 'left');
 

@@ -1,5 +1,5 @@
-import type { Millis } from '../../../base/machine.ts';
-import type { Cancel, Clock } from '../../../system/platform/clock.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { Cancel, Clock } from '../../system/platform/clock.ts';
 
 /** A timer that is later than this follows a stall of the agent. */
 const MAX_ON_TIME_MS: Millis = 250;

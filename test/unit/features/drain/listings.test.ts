@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { CodedError } from '../../../../../src/base/errors.ts';
-import { type ListingParts, Listings } from '../../../../../src/features/jobs/drain/listings.ts';
-import type { Clock } from '../../../../../src/system/platform/clock.ts';
-import { Stores } from '../../../../../src/system/platform/stores.ts';
-import { members } from '../../../view-policy/samples.ts';
+import { CodedError } from '../../../../src/base/errors.ts';
+import { type ListingParts, Listings } from '../../../../src/features/drain/listings.ts';
+import type { Clock } from '../../../../src/system/platform/clock.ts';
+import { Stores } from '../../../../src/system/platform/stores.ts';
+import { members } from '../../view-policy/samples.ts';
 
 const clock: Clock = {
   now: () => Date.now(),

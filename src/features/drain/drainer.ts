@@ -1,25 +1,26 @@
-import type { DutyAvailability } from '../../../api/duties.ts';
-import type { JobCandidate } from '../../../api/jobs.ts';
-import { formatDuration } from '../../../base/duration.ts';
-import { CodedError } from '../../../base/errors.ts';
-import type { Millis } from '../../../base/machine.ts';
-import type { MemberInfo } from '../../../events/event.ts';
-import { type Clock, sleep } from '../../../system/platform/clock.ts';
-import type { Unsaved } from '../../../system/platform/writer.ts';
-import { awaitSave } from '../await-save.ts';
-import { lostMajority } from '../core/coordinator/duty-guard.ts';
-import { LEGACY_DRAIN_WAIT_MS } from '../core/drain-wait.ts';
-import type { DrainPeers } from '../core/messages.ts';
-import type { CheckSelection } from '../core/target/parts.ts';
-import type { Baseline, RunningPrograms } from '../core/target/run-records.ts';
+import type { Baseline, CheckSelection, DrainPeers, RunningPrograms } from '../../api/drain.ts';
+import { LEGACY_DRAIN_WAIT_MS } from '../../api/drain.ts';
+import type { DutyAvailability } from '../../api/duties.ts';
+import { lostMajority } from '../../api/voters.ts';
+import { formatDuration } from '../../base/duration.ts';
+import { CodedError } from '../../base/errors.ts';
+import type { Millis } from '../../base/machine.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import type {
+  CheckState,
+  DrainOptions,
+  DrainService,
+  DrainSurvey,
+  JobMaintenance,
+  WaitOptions,
+} from '../../feature-api/drain.ts';
+import { awaitSave } from '../../system/platform/await-save.ts';
+import { type Clock, sleep } from '../../system/platform/clock.ts';
 import { isExcused, requireBalancers } from './absent-balancers.ts';
-import type { CheckState } from './answers.ts';
-import { askEach, type SendDrainRequest } from './ask.ts';
 import { type Confirmations, collectConfirmations } from './confirmations.ts';
-import { type InspectedTargets, inspectTargets } from './inspect-targets.ts';
+import type { SendDrainRequest } from './messages.ts';
 import { pollUntilClear } from './poll.ts';
 import { type ProgramSources, runningPrograms, watchPrograms } from './running-programs.ts';
-import type { DrainOptions, DrainService, DrainSurvey, WaitOptions } from './service.ts';
 import { Survey } from './survey.ts';
 
 /** How often `awaitChecks` reads the results of the checks. */
@@ -54,12 +55,7 @@ export interface DrainerParts extends ProgramSources {
   readonly expectedBack: () => readonly MemberInfo[];
   /** Returns this host's maintenance tag, or an empty string if the host is in service. */
   readonly maintenanceTag: () => string;
-  readonly maintenance: {
-    readonly isKeptByJob: boolean;
-    readonly jobReason: string | undefined;
-    beginForJob(reason: string): Promise<Unsaved>;
-    endForJob(): Promise<Unsaved>;
-  };
+  readonly maintenance: Omit<JobMaintenance, 'shutdownChecks'>;
   readonly checks: {
     /**
      * Probes the checks frequently until `until` aborts. The returned function describes each wanted check that has not
@@ -93,24 +89,6 @@ export class Drainer implements DrainService {
     const survey = this.#surveys.get(signal) ?? new Survey(this.#parts.send, signal);
     this.#surveys.set(signal, survey);
     return survey.update(this.#parts.members(), this.#parts.expectedBack(), inherited);
-  }
-
-  async unlistedServices(
-    members: readonly string[],
-    job: string,
-  ): Promise<ReadonlyMap<string, readonly string[]>> {
-    const found = new Map<string, readonly string[]>();
-    await askEach(this.#parts.send, members, {
-      topic: 'drain-unlisted',
-      message: { job },
-      signal: AbortSignal.any([]),
-      onAnswer: (member, answer) => answer.kind === 'reply' && found.set(member, answer.reply.services),
-    });
-    return found;
-  }
-
-  inspectTargets(job: string, targets: readonly JobCandidate[]): Promise<InspectedTargets> {
-    return inspectTargets(this.#parts, job, targets);
   }
 
   requireBalancers(targets: readonly string[]): Promise<void> {

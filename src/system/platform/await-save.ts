@@ -1,6 +1,6 @@
 import type { Millis } from '../../base/machine.ts';
-import { type Clock, within } from '../../system/platform/clock.ts';
-import type { Unsaved } from '../../system/platform/writer.ts';
+import { type Clock, within } from './clock.ts';
+import type { Unsaved } from './writer.ts';
 
 /** A run waits this long for a write, and then treats the write as failed. */
 export const MAX_SAVE_WAIT_MS: Millis = 60_000;

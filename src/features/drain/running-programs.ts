@@ -1,6 +1,6 @@
 // Besides its checks, a host needs the programs that served requests before the job: its balancers' units, and its ports.
 
-import type { RunningPrograms } from '../core/target/run-records.ts';
+import type { RunningPrograms } from '../../api/drain.ts';
 
 export interface ProgramSources {
   /** Returns the units of this host's balancers, and whether each is running. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { inspectTargets } from '../../../../../src/features/jobs/drain/inspect-targets.ts';
+import { inspectTargets } from '../../../../../src/features/jobs/coordinator/inspect-targets.ts';
 import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
 
 function inspect(nodes: readonly string[], rebootsAtOnce: boolean): ReturnType<typeof inspectTargets> {

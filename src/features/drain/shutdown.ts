@@ -1,13 +1,15 @@
 // Drains this host before it shuts down, and returns it to service after the boot.
 
-import type { MaintRecord, ShutdownResult } from '../../../api/maintenance.ts';
-import { messageOf } from '../../../base/errors.ts';
-import { listed } from '../../../base/format.ts';
-import type { Millis } from '../../../base/machine.ts';
-import { sleep, within } from '../../../system/platform/clock.ts';
-import { askEach, type SendDrainRequest } from './ask.ts';
+import type { MaintRecord, ShutdownResult } from '../../api/maintenance.ts';
+import { messageOf } from '../../base/errors.ts';
+import { listed } from '../../base/format.ts';
+import type { Millis } from '../../base/machine.ts';
+import { MAX_CHECKS_WAIT_MS } from '../../feature-api/drain.ts';
+import { askEach } from '../../system/platform/ask.ts';
+import { sleep, within } from '../../system/platform/clock.ts';
 import { collectConfirmations } from './confirmations.ts';
 import { type DrainerParts, SUCCESSOR_GOSSIP_MS } from './drainer.ts';
+import type { SendDrainRequest } from './messages.ts';
 import { pollUntilClear } from './poll.ts';
 
 /** reeve-drain.service allows 20 s, which includes the start of the command. */
@@ -19,8 +21,6 @@ const MAX_SURVEY_MS: Millis = 8_000;
 const OPEN_CONNECTIONS_MS: Millis = 5_000;
 /** The time that a balancer is assumed to have needed for a removal that it finished before the shutdown. */
 const REMOVAL_MS: Millis = 3_000;
-/** After this time, a check that still fails affects only what it always affects, and no longer the whole host. */
-export const MAX_CHECKS_WAIT_MS: Millis = 60_000;
 const POLL_MS: Millis = 100;
 
 export interface ShutdownParts extends Omit<DrainerParts, 'maintenance' | 'balancerUnits'> {

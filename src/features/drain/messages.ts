@@ -1,5 +1,5 @@
-import { SELECTOR } from '../../../api/jobs.ts';
-import * as s from '../../../api/schema.ts';
+import * as s from '../../api/schema.ts';
+import type { Send } from '../../system/platform/ask.ts';
 
 /** The requests of a drain on the direct channel (docs/protocol/jobs.md 9). Every member answers them at once. */
 export const DRAIN_MESSAGES = {
@@ -24,22 +24,6 @@ export const DRAIN_MESSAGES = {
       dnsTtlMs: s.duration,
     }),
   },
-  /**
-   * A coordinator asks the owner of a duty which of its services have a check that the job's `checks` key omits. The reply
-   * is empty if the job has no such key.
-   */
-  'drain-unlisted': { request: s.object({ job: s.text }), reply: s.object({ services: s.texts }) },
-  /** A coordinator asks a target for the problems of a job that the plan warns about. */
-  'drain-inspect': {
-    request: s.object({ job: s.text }),
-    reply: s.object({
-      lacksChecks: s.flag,
-      hasUndeclaredReboot: s.flag,
-      rebootsAtOnce: s.flag,
-      lacksSigners: s.optional(s.flag),
-      selector: s.optional(SELECTOR),
-    }),
-  },
   /** A balancer notifies a member when it begins or ceases to select that member. Maintenance causes no notice. */
   'drain-listing': { request: s.object({ lists: s.flag }), reply: s.object({}) },
   /** A coordinator that misses a member asks a target for the balancers that have reported that they list it. */
@@ -48,6 +32,6 @@ export const DRAIN_MESSAGES = {
   'drain-stopping': { request: s.object({}), reply: s.object({}) },
 } as const;
 
-export type DrainTopic = keyof typeof DRAIN_MESSAGES;
-export type DrainMessage<T extends DrainTopic> = s.Infer<(typeof DRAIN_MESSAGES)[T]['request']>;
+type DrainTopic = keyof typeof DRAIN_MESSAGES;
 export type DrainReply<T extends DrainTopic> = s.Infer<(typeof DRAIN_MESSAGES)[T]['reply']>;
+export type SendDrainRequest = Send<typeof DRAIN_MESSAGES>;

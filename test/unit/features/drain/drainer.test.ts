@@ -1,20 +1,16 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { CodedError, messageOf } from '../../../../../src/base/errors.ts';
-import type { MemberInfo } from '../../../../../src/events/event.ts';
-import { LEGACY_DRAIN_WAIT_MS } from '../../../../../src/features/jobs/core/drain-wait.ts';
-import type { DrainPeers } from '../../../../../src/features/jobs/core/messages.ts';
-import {
-  type CheckState,
-  confirmReply,
-  type LocalBalancers,
-  surveyReply,
-  unlistedReply,
-} from '../../../../../src/features/jobs/drain/answers.ts';
-import type { SendDrainRequest } from '../../../../../src/features/jobs/drain/ask.ts';
-import { Drainer } from '../../../../../src/features/jobs/drain/drainer.ts';
-import { SYSTEM_CLOCK } from '../../../../../src/runtime/platform.ts';
-import { viewFilter } from '../../../../../src/view-policy/view.ts';
-import { member } from '../../../view-policy/samples.ts';
+import type { DrainPeers } from '../../../../src/api/drain.ts';
+import { LEGACY_DRAIN_WAIT_MS } from '../../../../src/api/drain.ts';
+import { CodedError, messageOf } from '../../../../src/base/errors.ts';
+import type { MemberInfo } from '../../../../src/events/event.ts';
+import type { CheckState } from '../../../../src/feature-api/drain.ts';
+import { confirmReply, type LocalBalancers, surveyReply } from '../../../../src/features/drain/answers.ts';
+import { Drainer } from '../../../../src/features/drain/drainer.ts';
+import type { SendDrainRequest } from '../../../../src/features/drain/messages.ts';
+import { unlistedReply } from '../../../../src/features/jobs/target/plan-answers.ts';
+import { SYSTEM_CLOCK } from '../../../../src/runtime/platform.ts';
+import { viewFilter } from '../../../../src/view-policy/view.ts';
+import { member } from '../../view-policy/samples.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());

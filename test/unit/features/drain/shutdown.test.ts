@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { CodedError } from '../../../../../src/base/errors.ts';
-import type { SendDrainRequest } from '../../../../../src/features/jobs/drain/ask.ts';
+import { CodedError } from '../../../../src/base/errors.ts';
+import type { SendDrainRequest } from '../../../../src/features/drain/messages.ts';
 import {
   drainForShutdown,
   returnAfterBoot,
   type ShutdownParts,
-} from '../../../../../src/features/jobs/drain/shutdown.ts';
-import { Maintenance } from '../../../../../src/features/maintenance/maintenance.ts';
-import { sleep } from '../../../../../src/system/platform/clock.ts';
-import { virtualHost } from '../../../../support/platform.ts';
-import { member } from '../../../view-policy/samples.ts';
+} from '../../../../src/features/drain/shutdown.ts';
+import { Maintenance } from '../../../../src/features/maintenance/maintenance.ts';
+import { sleep } from '../../../../src/system/platform/clock.ts';
+import { virtualHost } from '../../../support/platform.ts';
+import { member } from '../../view-policy/samples.ts';
 
 const OPERATOR = { on: true, reason: 'new disk', by: 'anna', forMs: 0 };
 const LISTS = { isBalancer: true, listsSender: true, dnsTtlMs: 0 };

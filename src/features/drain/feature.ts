@@ -1,23 +1,21 @@
-import { MAX_MAINT_WAIT_MS } from '../../../api/maintenance.ts';
-import { MAINT_TAG } from '../../../api/service.ts';
-import { CodedError } from '../../../base/errors.ts';
-import type { MemberInfo } from '../../../events/event.ts';
-import type { Feature } from '../../../feature-api/feature.ts';
-import type { FeatureHost } from '../../../feature-api/feature-host.ts';
-import type { HostNetwork } from '../../../system/host-network.ts';
-import { oneLine } from '../../../system/log/log-rate-limit.ts';
-import { within } from '../../../system/platform/clock.ts';
-import { type Balancer, mayList } from '../../../view-policy/balancer.ts';
-import { viewFilter } from '../../../view-policy/view.ts';
-import type { JobSpec } from '../config.ts';
-import type { GossipKeyConfig } from '../signing/unsigned.ts';
-import { confirmReply, inspectReply, type LocalBalancers, surveyReply, unlistedReply } from './answers.ts';
-import { askEach } from './ask.ts';
+import { MAX_MAINT_WAIT_MS } from '../../api/maintenance.ts';
+import { MAINT_TAG } from '../../api/service.ts';
+import { CodedError } from '../../base/errors.ts';
+import type { MemberInfo } from '../../events/event.ts';
+import type { DrainService } from '../../feature-api/drain.ts';
+import type { Feature } from '../../feature-api/feature.ts';
+import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import type { HostNetwork } from '../../system/host-network.ts';
+import { oneLine } from '../../system/log/log-rate-limit.ts';
+import { askEach } from '../../system/platform/ask.ts';
+import { within } from '../../system/platform/clock.ts';
+import { type Balancer, mayList } from '../../view-policy/balancer.ts';
+import { viewFilter } from '../../view-policy/view.ts';
+import { confirmReply, type LocalBalancers, surveyReply } from './answers.ts';
 import { Drainer, type DrainerParts } from './drainer.ts';
 import { knownBalancers } from './known-balancers.ts';
 import { awaitMaintenance } from './maint-wait.ts';
 import { DRAIN_MESSAGES } from './messages.ts';
-import type { DrainService } from './service.ts';
 import { drainForShutdown, returnAfterBoot, type ShutdownParts } from './shutdown.ts';
 
 /** How long a reply waits for the state of the balancers' units. */
@@ -31,11 +29,10 @@ const MAX_NOTICE_MS = 500;
 /** The number of a target's addresses that a balancer searches for. */
 const MAX_ADDRESSES = 64;
 
-interface DrainConfig extends GossipKeyConfig {
-  readonly values: GossipKeyConfig['values'] & { readonly drain_on_shutdown: boolean };
+interface DrainConfig {
+  readonly values: { readonly drain_on_shutdown: boolean };
   readonly dns: { readonly ttlSeconds: number } | undefined;
   readonly consul: object | undefined;
-  readonly jobs: readonly JobSpec[];
 }
 
 interface CheckedBalancer extends Balancer {
@@ -118,7 +115,7 @@ export function drainFeature(host: FeatureHost<DrainConfig>, sources: DrainSourc
   return { ...feature, service, start };
 }
 
-function serveRequests(host: FeatureHost<DrainConfig>, { balancers, checks, network }: DrainSources) {
+function serveRequests(host: FeatureHost<DrainConfig>, { balancers, network }: DrainSources) {
   const { cluster, topics, config } = host;
   const local = (): LocalBalancers => {
     const { dns, consul } = config();
@@ -156,17 +153,6 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, checks, netw
     const ports = balancers().flatMap((balancer) => balancer.fixedPort?.(target) ?? []);
     return { ...reply, ...(warning !== '' && { warning }), ...(ports.length > 0 && { ports }) };
   });
-  requests.serve('drain-unlisted', (_from, { job }) =>
-    unlistedReply(checks.checkStates(), config().jobs.find(({ name }) => name === job)?.checks),
-  );
-  const started = config();
-  requests.serve('drain-inspect', (_from, { job }) =>
-    inspectReply(
-      checks.checkStates(),
-      config().jobs.find(({ name }) => name === job),
-      started,
-    ),
-  );
   return requests;
 }
 

@@ -1,14 +1,14 @@
-import { formatDuration } from '../../../base/duration.ts';
-import { CodedError } from '../../../base/errors.ts';
-import { listed } from '../../../base/format.ts';
-import type { Millis } from '../../../base/machine.ts';
-import { isAbsentEphemeral } from '../../../events/ephemeral.ts';
-import { sleep } from '../../../system/platform/clock.ts';
-import { isInMaintenance } from '../../../view-policy/balancer.ts';
+import { formatDuration } from '../../base/duration.ts';
+import { CodedError } from '../../base/errors.ts';
+import { listed } from '../../base/format.ts';
+import type { Millis } from '../../base/machine.ts';
+import { isAbsentEphemeral } from '../../events/ephemeral.ts';
+import type { WaitOptions } from '../../feature-api/drain.ts';
+import { sleep } from '../../system/platform/clock.ts';
+import { isInMaintenance } from '../../view-policy/balancer.ts';
 import { isExcused, unexcusedAbsentees } from './absent-balancers.ts';
 import { collectConfirmations } from './confirmations.ts';
 import type { DrainerParts } from './drainer.ts';
-import type { WaitOptions } from './service.ts';
 import { stoppedMembers } from './survey.ts';
 
 /** A proxy's reload command may return shortly before the old process stops accepting connections. */

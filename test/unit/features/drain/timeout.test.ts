@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
-import { startPollTimeout } from '../../../../../src/features/jobs/drain/timeout.ts';
-import { virtualHost } from '../../../../support/platform.ts';
+import { startPollTimeout } from '../../../../src/features/drain/timeout.ts';
+import { virtualHost } from '../../../support/platform.ts';
 
 it('extends a timeout of a drain that passes while the agent is stalled', async () => {
   const host = virtualHost();
