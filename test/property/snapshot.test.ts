@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { LineReader } from '../../src/serf/snapshot/line-reader.ts';
+import { LineReader } from '../../src/base/line-reader.ts';
 import {
   MAX_SNAPSHOT_LINE_BYTES,
   Snapshot,

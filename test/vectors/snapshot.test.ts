@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LineReader } from '../../src/serf/snapshot/line-reader.ts';
+import { LineReader } from '../../src/base/line-reader.ts';
 import { MAX_SNAPSHOT_LINE_BYTES, Snapshot } from '../../src/serf/snapshot/snapshot.ts';
 import { loadVectors, unhex } from './load.ts';
 

@@ -1,8 +1,11 @@
 import { connect, type Socket } from 'node:net';
-import { createInterface } from 'node:readline';
-import { CodedError } from '../../base/errors.ts';
+import { CodedError, messageOf } from '../../base/errors.ts';
+import { jsonLine, linesOf } from '../../system/lines.ts';
 import { isInService } from '../../system/systemd/service-record.ts';
 import { RELAY_SOCKETS } from '../../system/systemd/service-restart.ts';
+
+/** The largest message is the handover, with every member and every queued event. */
+const MAX_MESSAGE_BYTES = 256 * 1024 * 1024;
 
 /** The connection between the old and the new process of a restart. */
 export interface Partner {
@@ -17,15 +20,19 @@ export interface SocketPartner extends Partner {
 
 /** Exchanges the messages of a restart as lines of JSON. */
 export function socketPartner(socket: Socket): SocketPartner {
-  const reader = createInterface({ input: socket });
-  const lines = reader[Symbol.asyncIterator]();
-  reader.on('error', () => undefined);
-  socket.on('error', () => undefined).once('close', () => reader.close());
+  const lines = linesOf(socket, MAX_MESSAGE_BYTES);
+  socket.on('error', () => undefined);
   return {
-    send: (message) => void socket.write(`${JSON.stringify(message)}\n`),
+    send: (message) => void socket.write(jsonLine(message)),
     async receive() {
-      const line = await lines.next().catch(() => undefined);
-      if (line?.done === false) return JSON.parse(line.value);
+      try {
+        const line = await lines.next();
+        if (!line.done) return JSON.parse(line.value);
+      } catch (error) {
+        // The parser's error would quote the message, which contains the keys.
+        const cause = error instanceof SyntaxError ? 'its message is incomplete' : messageOf(error);
+        throw new CodedError('ERR_RESTART', `cannot read from the other process of the restart: ${cause}`);
+      }
       throw new CodedError('ERR_RESTART', 'the other process of the restart has closed the connection');
     },
     close: () => socket.destroySoon(),

@@ -1,15 +1,17 @@
-import { createInterface } from 'node:readline';
+import { messageOf } from '../../base/errors.ts';
 import { errorText, fixable, isForPerson } from '../../base/message.ts';
 import { holdsToken } from '../../base/token-text.ts';
 import { admit } from '../../setup/admission/admit.ts';
 import { type Application, readAdmitCommand } from '../../setup/admission/command-line.ts';
 import { decodeToken, issueToken, MIGRATION } from '../../setup/join/token.ts';
+import { linesOf } from '../../system/lines.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { type FlagValues, RPC_FLAGS } from '../flags.ts';
 import { printable } from '../style.ts';
 
 /** Each host takes a connection until it has joined. */
 const MAX_PIPED_HOSTS = 500;
+const MAX_LINE_BYTES = 1024 * 1024;
 
 type Flags = FlagValues<typeof RPC_FLAGS>;
 
@@ -73,9 +75,17 @@ async function admitPiped(flags: Flags, context: CommandContext): Promise<number
     }
   };
   const results: Promise<boolean>[] = [];
-  for await (const line of createInterface({ input: context.stdin() })) {
-    const application = readAdmitCommand(line);
-    if (application !== undefined) results.push(tryToAdmit(application, results.length));
+  try {
+    for await (const line of linesOf(context.stdin(), MAX_LINE_BYTES)) {
+      const application = readAdmitCommand(line);
+      if (application !== undefined) results.push(tryToAdmit(application, results.length));
+    }
+  } catch (error) {
+    await Promise.all(results);
+    throw fixable(
+      `Cannot read the rest of standard input, so no further host was admitted: ${messageOf(error)}.`,
+      "Pipe only the output of 'join' into this command.",
+    );
   }
   if (results.length === 0)
     throw fixable(

@@ -1,7 +1,7 @@
 import { bytesOfText } from '../../base/bytes.ts';
+import { LineReader } from '../../base/line-reader.ts';
 import type { Millis } from '../../base/machine.ts';
 import type { Random } from '../../base/random.ts';
-import { LineReader } from '../../serf/snapshot/line-reader.ts';
 import {
   isLeaveLine,
   MAX_SNAPSHOT_LINE_BYTES,

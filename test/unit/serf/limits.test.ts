@@ -1,4 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { LineReader } from '../../../src/base/line-reader.ts';
 import type { Millis } from '../../../src/base/machine.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { QueryEvent } from '../../../src/events/event.ts';
@@ -28,7 +29,6 @@ import { InternalQueries } from '../../../src/serf/queries/internal.ts';
 import { InternalQuery } from '../../../src/serf/queries/params.ts';
 import { QueryReplies } from '../../../src/serf/queries/replies.ts';
 import { ResponseCollector } from '../../../src/serf/queries/responses.ts';
-import { LineReader } from '../../../src/serf/snapshot/line-reader.ts';
 import { World } from '../../../src/sim/world/world.ts';
 import { Packer } from '../../../src/swim/broadcasts/packer.ts';
 import type { Broadcast } from '../../../src/swim/broadcasts/queue.ts';

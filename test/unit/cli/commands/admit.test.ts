@@ -18,7 +18,16 @@ it('advises init on a host without a key', async () => {
 it.each([
   ['has no code', 'Error: the join has failed\n', 'There is no code'],
   ['has a damaged code', '  sudo reeve admit 127.0.0.1 n17ap\n', 'four groups'],
+  ['has a code only after U+2028', 'x\u2028  sudo reeve admit 127.0.0.1 n17ap\n', 'There is no code'],
 ])('fails if its input %s', async (_what, input, error) => {
   const { code, stderr } = await run(['admit', '-'], { client: MEMBER, stdin: Readable.from([input]) });
   expect([code, stderr]).toEqual([1, expect.stringContaining(error)]);
+});
+
+it('stops reading at an endless line', async () => {
+  function* endless() {
+    for (;;) yield Buffer.alloc(65_536, 'a');
+  }
+  const { code, stderr } = await run(['admit', '-'], { client: MEMBER, stdin: Readable.from(endless()) });
+  expect([code, stderr]).toEqual([1, expect.stringContaining('a line exceeds the limit')]);
 });

@@ -1,10 +1,10 @@
-import { copyBytes, textOfBytes } from '../../base/bytes.ts';
+import { copyBytes, textOfBytes } from './bytes.ts';
 
 const NEWLINE = 0x0a;
 
 /**
- * Splits a possibly corrupt file into lines. The reader ignores NUL bytes, which a host crash can leave behind. The
- * reader also skips overlong lines and an unterminated last line.
+ * Splits bytes into lines, which end only at a line feed. The reader ignores NUL bytes, which a host crash can leave in
+ * a file. The reader also skips overlong lines and an unterminated last line.
  */
 export class LineReader {
   readonly #maxBytes: number;
@@ -27,6 +27,11 @@ export class LineReader {
   /** The number of lines skipped because they were too long. */
   get tooLong(): number {
     return this.#tooLong;
+  }
+
+  /** The length of the line that has not ended yet. */
+  get pendingBytes(): number {
+    return this.#pendingBytes;
   }
 
   /** Reads the next chunk. The caller may reuse the buffer afterwards. */
