@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { haproxySections } from '../../../src/features/render/adopted/haproxy.ts';
+import { haproxySections, SECTION_KEYWORDS } from '../../../src/features/render/adopted/haproxy.ts';
 import { findProgram } from '../../../src/recipes/checker.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { needs, skipWithout } from '../../support/machine.ts';
@@ -179,9 +179,6 @@ describe.each(['gawk', 'mawk', 'original-awk', 'busybox'])('with %s', (awk) => {
   );
 
   describe('the place of a server in haproxy.sh', () => {
-    const SECTIONS =
-      `acme backend cache crt-store defaults fcgi-app frontend global healthcheck http-errors listen
-    log-forward log-profile mailers namespace_list peers program resolvers ring traces userlist`.split(/\s+/);
     const input = web('web1', '10.0.0.1');
 
     /** In `layout`, NEW is the server's line after a join, and OLD is its line before. */
@@ -200,9 +197,12 @@ describe.each(['gawk', 'mawk', 'original-awk', 'busybox'])('with %s', (awk) => {
       return { ...result, handle, empty: without(/(NEW|OLD)\|/g) };
     }
 
-    it.each(SECTIONS)('is before a %s section, where the recipe also ends the backend', (section) => {
-      expect(haproxySections(joined(`backend web|NEW|${section} x`).text)).toHaveLength(2);
-    });
+    it.each([...SECTION_KEYWORDS])(
+      'is before a %s section, where the recipe also ends the backend',
+      (section) => {
+        expect(haproxySections(joined(`backend web|NEW|${section} x`).text)).toHaveLength(2);
+      },
+    );
 
     it.each([
       'backend "web"# site|balance first|NEW|  traces# debug',
