@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { tryOr } from '../../src/base/try-or.ts';
 import { ROOT } from '../lib/project.mjs';
 import type { Runtime } from './single.ts';
 
@@ -9,15 +10,19 @@ import type { Runtime } from './single.ts';
 
 /** Locations of the Node.js licence, relative to the folder of its executable. */
 const NODE_LICENCES = ['../LICENSE', '../share/doc/nodejs/LICENSE', '../share/doc/node/LICENSE', 'LICENSE'];
+/** Other programs also unpack a LICENSE into a folder such as /usr/local. */
+const NODE_LICENCE_START = 'Node.js is licensed for use as follows:';
 const LINE = `\n${'-'.repeat(78)}\n\n`;
 
 /** Some installations of Node.js have only the executable. Packages for one's own hosts must still build there. */
 export function nodeLicenceOf({ path, version }: Runtime, warn: (text: string) => void): string {
-  const file = NODE_LICENCES.map((name) => join(dirname(path), name)).find((each) => existsSync(each));
-  if (file !== undefined) return readFileSync(file, 'utf8');
+  const licence = NODE_LICENCES.map((name) => join(dirname(path), name))
+    .map((file) => tryOr(() => readFileSync(file, 'utf8'), ''))
+    .find((text) => text.trimStart().startsWith(NODE_LICENCE_START));
+  if (licence !== undefined) return licence;
   const url = `https://github.com/nodejs/node/blob/${version}/LICENSE`;
   warn(
-    `Warning: ${path} has no licence file, so the packages only link to that licence. Before you distribute them, save ${url} next to that executable, and build again.\n`,
+    `Warning: ${path} has no licence file of Node.js, so the packages only link to that licence. Before you distribute them, save ${url} next to that executable, and build again.\n`,
   );
   return `The licences of Node.js and its components are at ${url}\n`;
 }

@@ -24,9 +24,16 @@ describe('the packages', () => {
     const runtime = { path: join(bin, 'node'), version: 'v26.1.0', arch: 'x64' };
     const warn = vi.fn();
     expect(nodeLicenceOf(runtime, warn)).toContain('/blob/v26.1.0/LICENSE');
-    writeFileSync(join(bin, 'LICENSE'), 'the text');
-    expect(nodeLicenceOf(runtime, warn)).toBe('the text');
     expect(warn).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('has no licence file'));
+
+    writeFileSync(join(bin, '../LICENSE'), 'The licence of another program');
+    expect(nodeLicenceOf(runtime, warn)).toContain('/blob/v26.1.0/LICENSE');
+    expect(warn).toHaveBeenCalledTimes(2);
+
+    const licence = 'Node.js is licensed for use as follows:\n\nthe text';
+    writeFileSync(join(bin, 'LICENSE'), licence);
+    expect(nodeLicenceOf(runtime, warn)).toBe(licence);
+    expect(warn).toHaveBeenCalledTimes(2);
   });
 
   it('include every page of the manual that the program names', () => {
