@@ -121,6 +121,24 @@ describe('reeve restart', () => {
     await until('the exit of the current agent', () => !isRunning(second));
   });
 
+  it('names a Node.js that is too old, and keeps the agent', async () => {
+    const preload = join(folderOfTest(), 'version.cjs');
+    writeFileSync(preload, '');
+    const web = await startReeve({
+      name: 'web',
+      ip: '127.138.31.42',
+      env: { NODE_OPTIONS: `--require=${preload}` },
+    });
+    writeFileSync(preload, "Object.defineProperty(process.versions, 'node', { value: '24.1.0' });");
+    const { code, stderr } = await web.cli(['restart']);
+    expect([code, stderr]).toEqual([
+      1,
+      expect.stringContaining('is Node.js 24.1.0, on which reeve cannot run'),
+    ]);
+    writeFileSync(preload, '');
+    expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
+  });
+
   it('on all hosts at once causes no failure report', async () => {
     const agents = await Promise.all(
       [1, 2, 3, 4].map((n) => startReeve({ name: `all${n}`, ip: `127.138.32.${n}`, args: [LAN] })),
