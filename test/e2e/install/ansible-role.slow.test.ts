@@ -6,7 +6,7 @@ import { folderOfFile } from '../../support/folder.ts';
 import { blocksUnder } from '../../support/guides.ts';
 import { connectionTo, runPlaybook } from '../../support/lab/ansible.ts';
 import type { Host } from '../../support/lab/host.ts';
-import { debianPackage } from '../../support/lab/install.ts';
+import { debianPackage, removeDependency } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import { Load } from '../../support/lab/load.ts';
 import { needs } from '../../support/machine.ts';
@@ -132,6 +132,7 @@ describe.runIf(canRunLab('the Ansible role'))(
       site.reeve_package = debianPackage(folder);
       for (const [name, text] of Object.entries(FILES)) writeFileSync(join(folder, name), text);
       lab = await startLab(['lb1', 'lb2', ...WEBS]);
+      removeDependency(lab.hosts.lb2);
       for (const host of Object.values(lab.hosts)) {
         const config = host.name.startsWith('lb') ? `${BALANCER}backend app\n${SERVERS}` : APP;
         host.succeed(`echo '${config}' >/etc/haproxy/haproxy.cfg`);

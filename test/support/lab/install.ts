@@ -44,3 +44,23 @@ export function copyDebianPackage(hosts: readonly Host[], folder: string): void 
     removeFolder(work);
   }
 }
+
+/**
+ * Makes the host like a new cloud image: libatomic1 is not installed, and apt finds it only after an update.
+ * The lab has no mirror, so the installed library is packed into a repository on the host.
+ */
+export function removeDependency(host: Host): void {
+  host.succeed(`
+mkdir -p /srv/mirror /tmp/package/DEBIAN; cd /srv/mirror
+dpkg-query -s libatomic1 | grep -v '^Status:' >/tmp/package/DEBIAN/control
+cp -a --parents /usr/lib/*/libatomic.so.1* /tmp/package
+dpkg-deb --build /tmp/package libatomic1.deb
+{
+  echo 'Filename: ./libatomic1.deb'
+  echo "Size: $(stat -c %s libatomic1.deb)"
+  echo "SHA256: $(sha256sum <libatomic1.deb | cut -d' ' -f1)"
+  cat /tmp/package/DEBIAN/control
+} >Packages
+echo 'deb [trusted=yes] copy:/srv/mirror ./' >/etc/apt/sources.list
+dpkg --purge libatomic1`);
+}

@@ -13,6 +13,14 @@
   changed_when: false
   failed_when: false
 
+# A new host's lists are empty or outdated, so apt cannot fetch the package's dependency libatomic1.
+# If a broken repository matters, the installation fails.
+- name: Update apt's package lists # noqa: command-instead-of-module
+  ansible.builtin.shell: dpkg-query -W -f '${Status}' libatomic1 | grep -q ' installed' || apt-get update
+  changed_when: false
+  failed_when: false
+  when: not reeve_package.endswith('.rpm')
+
 # The apt module needs python3-apt, which minimal images lack.
 - name: Install the Debian package # noqa: command-instead-of-module
   ansible.builtin.command: >-
