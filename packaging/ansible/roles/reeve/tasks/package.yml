@@ -16,7 +16,7 @@
 # A new host's lists are empty or outdated, so apt cannot fetch the package's dependency libatomic1.
 # If a broken repository matters, the installation fails.
 - name: Update apt's package lists # noqa: command-instead-of-module
-  ansible.builtin.shell: dpkg-query -W -f '${Status}' libatomic1 | grep -q ' installed' || apt-get update
+  ansible.builtin.shell: dpkg-query --listfiles libatomic1 || apt-get update
   changed_when: false
   failed_when: false
   when: not reeve_package.endswith('.rpm')
