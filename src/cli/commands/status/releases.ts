@@ -2,6 +2,7 @@
 
 import { currentRun } from '../../../api/current-run.ts';
 import { HOST_STATES, type RunSummary } from '../../../api/jobs.ts';
+import { setbackOf, setbackText } from '../../../api/release-finding.ts';
 import { HOST_STATE_LABELS, REPAIR_LABELS, type ReleaseRecord, type Repair } from '../../../api/releases.ts';
 import type { SettingList } from '../../../api/settings.ts';
 import { listed } from '../../../base/format.ts';
@@ -65,7 +66,8 @@ export function withLastDeploys(runs: readonly RunSummary[], releases: readonly 
 }
 
 /** Formats a release as `v2 on 2/3 hosts (before: v1); failed on web2`. */
-export function releaseText({ run, args, previous_args: previous, hosts }: Release): string {
+export function releaseText(release: Release): string {
+  const { run, args, previous_args: previous, hosts } = release;
   const words = (list: readonly string[]): string =>
     clip(printable(list.map(shellWord).join(' ')), MAX_ARGUMENTS_WIDTH);
   const installed = [...(hosts['current'] ?? []), ...(hosts['failing'] ?? [])];
@@ -78,7 +80,18 @@ export function releaseText({ run, args, previous_args: previous, hosts }: Relea
       ? []
       : `${HOST_STATE_LABELS[state]} ${printable(listed(names))}`;
   });
-  return [run === undefined ? 'no complete run yet' : `${what} on ${count}${before}`, ...others].join('; ');
+  const current = run === undefined ? 'no complete run yet' : `${what} on ${count}${before}`;
+  return [current, ...lastRunNotes(release), ...others].join('; ');
+}
+
+/** Says how the last run has ended, unless it has succeeded or `failed on` already names exactly its hosts. */
+function lastRunNotes(release: Release): string[] {
+  const setback = setbackOf(release);
+  if (setback === undefined) return [];
+  const failed = new Set(release.hosts['failed']);
+  const isShown = failed.size > 0 && failed.symmetricDifference(new Set(setback.failedOn)).size === 0;
+  if (setback.state === 'failed' && isShown) return [];
+  return [`the last run ${printable(setbackText(setback, listed))}`];
 }
 
 export function repairLines({ repairs }: Release): string[] {

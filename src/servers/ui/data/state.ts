@@ -1,4 +1,5 @@
 import { batch, computed, signal } from '@preact/signals';
+import { diagnose, withoutRunningDrains } from '../../../api/diagnosis.ts';
 import type { ClusterHealth, HealthRecord, MemberListRecord, MemberRecord } from '../../../api/health.ts';
 import type { HistoryEntry } from '../../../api/history.ts';
 import type { JobList } from '../../../api/jobs.ts';
@@ -6,8 +7,7 @@ import type { PublicHandlerStatus, PublicRendererStatus } from '../../../api/pub
 import type { ServiceRecord } from '../../../api/services.ts';
 import type { SettingList } from '../../../api/settings.ts';
 import { type MemberHistories, memberHistoriesOf } from '../model/lanes.ts';
-import { inOrder, problemsByMember } from '../model/members.ts';
-import { withoutRunningDrains } from '../model/releases.ts';
+import { factsOf, inOrder, problemsByMember } from '../model/members.ts';
 import { finder, findServices, namedFirst } from '../model/search.ts';
 import { isOut, serviceStatusOf } from '../model/service-status.ts';
 import { failingByMember, summariesOf } from '../model/services.ts';
@@ -80,10 +80,16 @@ export const failingServices = computed(() => {
     hosts.map(({ name }) => name),
   );
 });
-export const releases = computed(() => clusterHealth.value?.releases ?? []);
-export const clusterProblems = computed(() =>
-  withoutRunningDrains(clusterHealth.value?.problems ?? [], releases.value),
+export const diagnosis = computed(() =>
+  diagnose({
+    problems: [],
+    ...clusterHealth.value,
+    members: (answer.value?.members ?? []).map(factsOf),
+    services: services.value,
+  }),
 );
+export const releases = computed(() => diagnosis.value.releases);
+export const clusterProblems = computed(() => diagnosis.value.unplanned);
 /** The problems of the agent that serves the page. */
 export const ownProblems = computed(() => {
   const { node = '', problems = [] } = health.value ?? {};

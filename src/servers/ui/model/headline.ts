@@ -1,9 +1,12 @@
-import type { ClusterProblem, HealthProblem, MemberRecord } from '../../../api/health.ts';
-import type { ReleaseRecord } from '../../../api/releases.ts';
+// Puts the diagnosis of the cluster into words, with one short sentence for each kind of problem.
+
+import type { Diagnosis } from '../../../api/diagnosis.ts';
+import type { ClusterProblem, MemberRecord } from '../../../api/health.ts';
+import { differingHosts, type ReleaseFinding } from '../../../api/release-finding.ts';
 import type { ServiceRecord } from '../../../api/services.ts';
+import { MAX_REBOOT_MINUTES } from '../../../events/absence.ts';
 import { countOf, listOf } from './format.ts';
-import { hostGroupsOf, needsOperator, verdictText } from './releases.ts';
-import { serviceStatusOf } from './service-status.ts';
+import { verdictText } from './releases.ts';
 import { failingByMember } from './services.ts';
 
 export interface Headline {
@@ -12,93 +15,93 @@ export interface Headline {
   readonly rest: string;
 }
 
+/** The headline has its own words for these kinds of problem. */
+const DESCRIBED_KINDS = ['maint', 'duty', 'duty-script', 'silent'];
+
 export function headlineOf(
+  { affected, unplanned, releases }: Diagnosis,
   members: readonly MemberRecord[],
-  problems: readonly HealthProblem[] = [],
-  services: readonly ServiceRecord[] = [],
-  reported: readonly ClusterProblem[] = [],
-  releases: readonly ReleaseRecord[] = [],
+  services: readonly ServiceRecord[],
 ): Headline {
-  const failed = members
-    .filter(({ status, expected_back }) => status === 'failed' && expected_back !== false)
-    .map(({ name }) => name);
-  const alive = members.filter(({ status }) => status === 'alive').length;
-  const unfit = members.map((member) => ({ name: member.name, unfit: serviceStatusOf(member) }));
-  const failing = unfit.filter((each) => each.unfit === 'failing').map(({ name }) => name);
-  const inMaintenance = unfit.filter((each) => each.unfit === 'maintenance').length;
-  const failingServices = failingByMember(
-    services.filter(({ healthy }) => healthy > 0),
+  const { failed, failing, overdue, down, degraded, maintenance } = affected;
+  const failingServices = failingByMember(services, [...failed, ...failing]);
+  const degradedServices = failingByMember(
+    services.filter(({ name }) => degraded.includes(name)),
     [...failed, ...failing],
   );
-  const described = new Set([...failed, ...failing, ...failingServices.keys()]);
-  const troubled = releases.filter(needsOperator);
+  const degradedNames = [...new Set([...degradedServices.values()].flat())].sort();
+  const troubled = releases.filter(({ needsOperator }) => needsOperator);
   const running = releases.filter(({ verdict }) => verdict === 'deploying');
-  const ongoing = releases.filter((release) => release.verdict !== 'ok' && !needsOperator(release));
-  const error = [
+  const notable = releases.filter(
+    ({ verdict, setback, needsOperator }) => !needsOperator && (verdict !== 'ok' || setback !== undefined),
+  );
+  const problem = [
     ...troubled.map(verdictText),
-    ...(failed.length === 0 ? [] : [`${namesText(failed)} failed.`]),
-    ...(failing.length === 0 ? [] : [`The checks of ${namesText(failing)} are failing.`]),
-    ...serviceProblems(services, failingServices),
-    ...problems.filter(({ what }) => what === 'duty').map(({ duty }) => `Duty ${duty} has no owner.`),
-    ...new Set(
-      problems.filter(({ what }) => what === 'duty-script').map(({ duty }) => `Duty ${duty} is failing.`),
+    ...sentence(failed, () => `${namesText(failed)} failed.`),
+    ...sentence(overdue, () => `${namesText(overdue)} stopped over ${MAX_REBOOT_MINUTES} minutes ago.`),
+    ...sentence(failing, () => `The checks of ${namesText(failing)} are failing.`),
+    ...sentence(down, () => `${servicesAre(down)} down.`),
+    ...sentence(
+      degradedNames,
+      () => `${servicesAre(degradedNames)} failing on ${namesText([...degradedServices.keys()])}.`,
     ),
-    ...reportedProblems(withoutVerdicts(reported, [...troubled, ...running]), described),
+    ...dutyProblems(unplanned),
+    ...otherProblems(
+      withoutVerdicts(unplanned, [...troubled, ...running]),
+      new Set([...failed, ...failing, ...failingServices.keys()]),
+    ),
   ].join(' ');
-  const maintenance = inMaintenance === 0 ? '' : `, ${inMaintenance.toLocaleString('en')} in maintenance`;
+  const drained =
+    maintenance.length === 0 ? '' : `, ${maintenance.length.toLocaleString('en')} in maintenance`;
   return {
-    ...(error !== '' && { problem: error }),
-    rest: [...ongoing.map(verdictText), `${aliveText(members, alive, error !== '')}${maintenance}.`].join(
-      ' ',
-    ),
+    ...(problem !== '' && { problem }),
+    rest: [...notable.map(verdictText), `${aliveText(members, problem !== '')}${drained}.`].join(' '),
   };
 }
 
-/** A host that lacks the current run reports that as a problem too, which adds nothing to the verdict. */
-function withoutVerdicts(
-  problems: readonly ClusterProblem[],
-  releases: readonly ReleaseRecord[],
-): readonly ClusterProblem[] {
-  const differing = new Set(
-    releases.flatMap(hostGroupsOf).flatMap(([state, names]) => (state === 'current' ? [] : names)),
-  );
-  return problems.map((problem) =>
-    problem.what === 'job'
-      ? { ...problem, members: (problem.members ?? []).filter((name) => !differing.has(name)) }
-      : problem,
-  );
+function sentence(subjects: readonly unknown[], text: () => string): string[] {
+  return subjects.length === 0 ? [] : [text()];
 }
 
-/** The headline has its own words for these kinds of problem. */
-const DESCRIBED_KINDS = ['maint', 'check', 'service', 'duty', 'duty-script'];
+/** A host that lacks the job or its current run causes a problem too, which adds nothing to the verdict. */
+function withoutVerdicts(
+  problems: readonly ClusterProblem[],
+  releases: readonly ReleaseFinding[],
+): readonly ClusterProblem[] {
+  const differing = new Set(releases.flatMap(differingHosts));
+  const namesUndeclared = releases.some(({ hosts }) => hosts['undeclared'] !== undefined);
+  return problems.flatMap((problem) => {
+    if (problem.what !== 'job') return problem;
+    if (problem.members === undefined) return namesUndeclared ? [] : problem;
+    return { ...problem, members: problem.members.filter((name) => !differing.has(name)) };
+  });
+}
+
+function dutyProblems(problems: readonly ClusterProblem[]): Set<string> {
+  const dutiesWith = (kind: string) => problems.filter(({ what }) => what === kind).map(({ duty }) => duty);
+  return new Set([
+    ...dutiesWith('duty').map((duty) => `Duty ${duty} has no owner.`),
+    ...dutiesWith('duty-script').map((duty) => `Duty ${duty} is failing.`),
+  ]);
+}
 
 /** Omits the members that the headline has already `described`, so that it names each member once. */
-function reportedProblems(problems: readonly ClusterProblem[], described: ReadonlySet<string>): string[] {
+function otherProblems(problems: readonly ClusterProblem[], described: ReadonlySet<string>): string[] {
   const others = problems.filter(({ what }) => !DESCRIBED_KINDS.includes(what));
-  const all = [...new Set(others.flatMap(({ members = [] }) => members))];
-  const names = all.filter((name) => !described.has(name));
-  const also = names.length < all.length ? 'also ' : '';
+  const reporters = new Set(others.flatMap(({ members = [] }) => members));
+  const names = [...reporters.difference(described)];
+  const also = names.length < reporters.size ? 'also ' : '';
+  const general = others.filter(({ members }) => members === undefined);
   return [
-    ...(names.length === 0 ? [] : [`Problems ${also}on ${namesText(names)}.`]),
+    ...sentence(names, () => `Problems ${also}on ${namesText(names)}.`),
+    ...sentence(general, () => `The cluster has ${countOf(general.length, 'problem')}.`),
     ...(problems.some(({ what }) => what === 'silent') ? ['Not all members answer.'] : []),
   ];
 }
 
-/** Describes the services that are down or failing. `failing` has the failing services of each member. */
-function serviceProblems(
-  services: readonly ServiceRecord[],
-  failing: ReadonlyMap<string, readonly string[]>,
-): string[] {
-  const down = services.filter(({ healthy }) => healthy === 0).map(({ name }) => name);
-  const names = [...new Set([...failing.values()].flat())].sort();
-  const subject = (list: readonly string[]): string => {
-    if (list.length === 1) return `Service ${list[0]} is`;
-    return list.length > 3 ? `${countOf(list.length, 'service')} are` : `Services ${listOf(list)} are`;
-  };
-  return [
-    ...(down.length === 0 ? [] : [`${subject(down)} down.`]),
-    ...(names.length === 0 ? [] : [`${subject(names)} failing on ${namesText([...failing.keys()])}.`]),
-  ];
+function servicesAre(names: readonly string[]): string {
+  if (names.length === 1) return `Service ${names[0]} is`;
+  return names.length > 3 ? `${countOf(names.length, 'service')} are` : `Services ${listOf(names)} are`;
 }
 
 function namesText(names: readonly string[]): string {
@@ -106,7 +109,8 @@ function namesText(names: readonly string[]): string {
 }
 
 /** Summarizes how many members are alive, without a final period. */
-function aliveText(members: readonly MemberRecord[], alive: number, hasProblem: boolean): string {
+function aliveText(members: readonly MemberRecord[], hasProblem: boolean): string {
+  const alive = members.filter(({ status }) => status === 'alive').length;
   if (members.some(({ status }) => status === 'failed'))
     return `${alive.toLocaleString('en')} of ${members.length.toLocaleString('en')} alive`;
   if (members.length === 0) return 'No member is known yet';

@@ -1,3 +1,4 @@
+import type { ClusterFacts } from '../../../api/diagnosis.ts';
 import type { ClusterProblem, MemberRecord } from '../../../api/health.ts';
 import type { HistoryEntry } from '../../../api/history.ts';
 import type { MemberStatus } from '../../../events/event.ts';
@@ -115,4 +116,19 @@ function changedBy(
 function addressOf(text: string | undefined): { address?: string; port: number } {
   const [, address, port] = /^\[?(.*?)\]?:(\d+)$/.exec(text ?? '') ?? [];
   return address === undefined ? { port: 0 } : { address, port: Number(port) };
+}
+
+/** Converts a member of the HTTP API for the rules that the page shares with the agent and the CLI. */
+export function factsOf({
+  name,
+  status,
+  tags,
+  expected_back,
+}: MemberRecord): ClusterFacts['members'][number] {
+  return {
+    name,
+    status,
+    tags: new Map(Object.entries(tags)),
+    ...(expected_back !== undefined && { expectedBack: expected_back }),
+  };
 }

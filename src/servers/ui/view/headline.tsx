@@ -1,17 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { escapeLineForTerminal } from '../../../base/terminal-escape.ts';
-import {
-  ahead,
-  answer,
-  clusterProblems,
-  health,
-  link,
-  members,
-  releases,
-  services,
-  stale,
-} from '../data/state.ts';
+import { ahead, answer, diagnosis, link, members, services, stale } from '../data/state.ts';
 import { exactTimeOf } from '../model/format.ts';
 import { headlineOf } from '../model/headline.ts';
 import { ThemeButton } from './theme.tsx';
@@ -24,13 +14,7 @@ function noDataText(): string {
 }
 
 export function Headline(): JSX.Element {
-  const { problem, rest } = headlineOf(
-    members.value,
-    health.value?.problems,
-    services.value,
-    clusterProblems.value,
-    releases.value,
-  );
+  const { problem, rest } = headlineOf(diagnosis.value, members.value, services.value);
   const isKnown = answer.value !== undefined;
   const isStale = stale.value;
   useEffect(() => {

@@ -1,9 +1,10 @@
 import type { JSX } from 'preact';
 import type { RunSummary } from '../../../api/jobs.ts';
-import { type HostState, REPAIR_LABELS, type ReleaseRecord } from '../../../api/releases.ts';
+import { type HostGroup, hostGroupsOf, type ReleaseFinding } from '../../../api/release-finding.ts';
+import { type HostState, REPAIR_LABELS } from '../../../api/releases.ts';
 import { now, releases } from '../data/state.ts';
 import { timeOf } from '../model/format.ts';
-import { hostGroupsOf, hostStateIn, needsOperator, verdictText } from '../model/releases.ts';
+import { hostStateIn, verdictText } from '../model/releases.ts';
 import { MemberLink } from './list-parts.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
@@ -56,14 +57,15 @@ export function MemberReleases({ name }: { name: string }): JSX.Element | null {
   );
 }
 
-function iconOf(release: ReleaseRecord): string {
-  if (needsOperator(release)) return 'failed';
+function iconOf(release: ReleaseFinding): string {
+  if (release.needsOperator) return 'failed';
+  if (release.setback !== undefined) return 'warning';
   return { ok: 'done', deploying: 'active', differs: 'warning' }[release.verdict];
 }
 
 interface ReleaseProps {
-  readonly release: ReleaseRecord;
-  readonly groups: ReturnType<typeof hostGroupsOf>;
+  readonly release: ReleaseFinding;
+  readonly groups: readonly HostGroup[];
 }
 
 function Release({ release, groups }: ReleaseProps): JSX.Element {

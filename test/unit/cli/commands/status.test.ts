@@ -255,7 +255,7 @@ describe('internal tags in reeve members', () => {
 
 describe('the releases in reeve status', () => {
   const RUN = '20261226-060102-aaaaaa';
-  const replies = (value: string) => ({
+  const replies = (value: string, fields: object = {}) => ({
     health: { problems: [] },
     duties: { duties: [] },
     services: { services: [] },
@@ -271,7 +271,8 @@ describe('the releases in reeve status', () => {
           verdict: 'differs',
           hosts: { current: ['web1'], failed: ['web2'] },
           repairs: [{ action: 'rollback', release: 'current' }],
-          last: jobRun('deploy', 'failed', 1),
+          last: { ...jobRun('deploy', 'failed', 1), failedOn: ['web2'] },
+          ...fields,
         },
       ],
     },
@@ -285,6 +286,21 @@ describe('the releases in reeve status', () => {
     );
     expect(stdout).toContain('Jobs: 1 failed');
     expect(stdout).not.toContain('earlier');
+  });
+
+  it.each([
+    [
+      'failed',
+      ['web2'],
+      { current: ['web1'], absent: ['web2'] },
+      'the last run failed on web2; absent: web2',
+    ],
+    ['failed', ['web1'], { later: ['web1', 'web2'] }, 'the last run failed on web1; a later run is on web1'],
+    ['cancelled', undefined, { current: ['web2'], later: ['web1'] }, 'the last run was cancelled; a later'],
+  ] as const)('say that the last run has %s on %j', async (state, failedOn, hosts, text) => {
+    const last = { ...jobRun('deploy', state, 1), ...(failedOn && { failedOn }) };
+    const { stdout } = await status(replies('{"order":2,"args":["v2"]}', { hosts, last }));
+    expect(stdout.replace(/\s+/g, ' ')).toContain(`/2 hosts; ${text}`);
   });
 
   it('refer to root, and print no placeholder, if the arguments are hidden', async () => {

@@ -14,7 +14,7 @@ import {
   subjectOf,
   timeOf,
 } from '../../../../src/servers/ui/model/format.ts';
-import { headlineOf } from '../../../../src/servers/ui/model/headline.ts';
+import { headlineFor } from './headline-of.ts';
 
 function members(...statuses: readonly MemberStatus[]): MemberRecord[] {
   return statuses.map((status, index) => ({
@@ -38,13 +38,13 @@ describe('the headline', () => {
     [['alive', 'failed', 'failed'], 'm2 and m3 failed. | 1 of 3 alive.'],
     [['alive', 'failed', 'failed', 'failed', 'failed'], '4 members failed. | 1 of 5 alive.'],
   ])('of %j is %j', (statuses, expected) => {
-    const { problem: trouble = '', rest } = headlineOf(members(...statuses));
+    const { problem: trouble = '', rest } = headlineFor(members(...statuses));
     expect(`${trouble} | ${rest}`.trim()).toBe(expected);
   });
 
   it('has no problem for a failed member that is not expected back', () => {
     const list = members('alive', 'failed').map((member) => ({ ...member, expected_back: false }));
-    expect(headlineOf(list)).toEqual({ rest: '1 of 2 alive.' });
+    expect(headlineFor(list)).toEqual({ rest: '1 of 2 alive.' });
   });
 });
 
@@ -58,13 +58,13 @@ describe('members out of service', () => {
     [[{}, { health: 'failing' }], 'The checks of m2 are failing. | All 2 members are alive.'],
     [[{ maint: 'on' }, { maint: 'on', health: 'failing' }], '| All 2 members are alive, 2 in maintenance.'],
   ])('with %j make it %j', (tags, expected) => {
-    const { problem: trouble = '', rest } = headlineOf(unfit(...tags));
+    const { problem: trouble = '', rest } = headlineFor(unfit(...tags));
     expect(`${trouble} | ${rest}`.trim()).toBe(expected);
   });
 
   it('come after those that failed', () => {
     const all = [...unfit({ health: 'failing' }), { ...members('failed')[0], name: 'db1' } as MemberRecord];
-    expect(headlineOf(all).problem).toBe('db1 failed. The checks of m1 are failing.');
+    expect(headlineFor(all).problem).toBe('db1 failed. The checks of m1 are failing.');
   });
 
   it.each<[Record<string, string>, string]>([

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { withoutRunningDrains } from '../../../../src/api/diagnosis.ts';
 import type { ClusterProblem } from '../../../../src/api/health.ts';
 import type { RunSummary } from '../../../../src/api/jobs.ts';
 import type { ReleaseRecord } from '../../../../src/api/releases.ts';
-import { headlineOf } from '../../../../src/servers/ui/model/headline.ts';
-import { withoutRunningDrains } from '../../../../src/servers/ui/model/releases.ts';
+import { headlineFor } from './headline-of.ts';
 
 const MEMBERS = ['web1', 'web2'].map((name) => ({
   name,
@@ -21,14 +21,58 @@ function release(fields: Partial<ReleaseRecord>): ReleaseRecord {
   return { job: 'deploy', run: 'r1', verdict: 'differs', hosts: {}, repairs: [], ...fields };
 }
 
-const ended = (state: RunSummary['state']) => ({ state }) as RunSummary;
+function ended(state: RunSummary['state'], ...failedOn: string[]): RunSummary {
+  return { id: 'r2', state, ...(failedOn.length > 0 && { failedOn }) } as RunSummary;
+}
 
 function problem(what: string, ...members: string[]): ClusterProblem {
   return { what, severity: 'warning', text: what, next: '', members };
 }
 
 it.each<[string, Partial<ReleaseRecord>, string | undefined, string]>([
-  ['a failed run that changed no host', { verdict: 'ok', last: ended('failed') }, undefined, ALIVE],
+  [
+    'a failed run that changed no host',
+    { verdict: 'ok', last: ended('failed') },
+    undefined,
+    `The last run of deploy failed. ${ALIVE}`,
+  ],
+  [
+    'a host that died in its turn',
+    { verdict: 'ok', hosts: { current: ['web2'], absent: ['web1'] }, last: ended('failed', 'web1') },
+    'deploy failed on web1.',
+    ALIVE,
+  ],
+  [
+    'a failed host that has the current run again',
+    { verdict: 'ok', hosts: { current: ['web1'] }, last: ended('failed', 'web1') },
+    undefined,
+    `The last run of deploy failed on web1. ${ALIVE}`,
+  ],
+  [
+    'a failed run that is current, and that its failed host has repeated',
+    { run: 'r2', verdict: 'ok', hosts: { current: ['web1'] }, last: ended('failed', 'web1') },
+    undefined,
+    ALIVE,
+  ],
+  ['a successful run', { verdict: 'ok', last: ended('succeeded') }, undefined, ALIVE],
+  [
+    'a host that failed in service',
+    { hosts: { later: ['web1', 'web2'] }, repairs, last: ended('failed', 'web1') },
+    'deploy failed on web1.',
+    ALIVE,
+  ],
+  [
+    'a cancelled run',
+    { hosts: { later: ['web1'] }, repairs, last: ended('cancelled') },
+    'deploy was cancelled.',
+    ALIVE,
+  ],
+  [
+    'a cancelled run whose script was killed',
+    { hosts: { failed: ['web1'] }, repairs, last: ended('cancelled', 'web1') },
+    'deploy was cancelled, and failed on web1.',
+    ALIVE,
+  ],
   [
     'a running deploy',
     { verdict: 'deploying', hosts: { failed: ['web1'] } },
@@ -67,18 +111,19 @@ it.each<[string, Partial<ReleaseRecord>, string | undefined, string]>([
     ALIVE,
   ],
   [
-    'a canary that failed in service',
+    'a failed run whose coordinator runs 3.0.0, and names no host',
     { hosts: { later: ['web1'] }, repairs, last: ended('failed') },
     'deploy failed: a later run is on web1.',
     ALIVE,
   ],
 ])('gives the headline for %s', (_, fields, text, rest) => {
-  expect(headlineOf(MEMBERS, [], [], [], [release(fields)])).toEqual({ problem: text, rest });
+  expect(headlineFor(MEMBERS, { releases: [release(fields)] })).toEqual({ problem: text, rest });
 });
 
 it('names a host beside a failed deploy only for problems that the verdict does not explain', () => {
   const failed = release({ hosts: { later: ['web1'], failed: ['web2'] }, repairs });
-  const headline = (what: string) => headlineOf(MEMBERS, [], [], [problem(what, 'web1')], [failed]).problem;
+  const headline = (what: string) =>
+    headlineFor(MEMBERS, { problems: [problem(what, 'web1')], releases: [failed] }).problem;
   expect(headline('job')).toBe('deploy failed on web2.');
   expect(headline('handler')).toBe('deploy failed on web2. Problems on web1.');
 });
@@ -96,20 +141,15 @@ it('omits the problems of a drain only for the host that a running deploy is upd
 it('does not blame the hosts that a running rollback is about to repair', () => {
   const hosts = { updating: ['web1'], failed: ['web2'] };
   const problems = [problem('job', 'web1', 'web2')];
-  expect(headlineOf(MEMBERS, [], [], problems, [release({ verdict: 'deploying', hosts })])).toEqual({
+  expect(headlineFor(MEMBERS, { problems, releases: [release({ verdict: 'deploying', hosts })] })).toEqual({
     rest: `deploy is running. ${ALIVE}`,
   });
 });
 
-it.each([
-  ['r2', 0],
-  ['r1', 2],
-])('while r2 runs, gives a host of 2.0.0 that %s has drained %i problems', (id, count) => {
-  const problems = [
-    problem('check', 'web1'),
-    { ...problem('maint', 'web1'), text: `run ${id} of job deploy` },
-  ];
-  const last = { ...ended('running'), id: 'r2' };
-  const running = release({ verdict: 'deploying', hosts: { unknown: ['web1'] }, last });
-  expect(withoutRunningDrains(problems, [running])).toHaveLength(count);
+it('reports what status reports: a long stop, a service without a host, and a problem of the whole cluster', () => {
+  const absent = [{ name: 'db1', services: ['db'], overdue: true }];
+  const { members: _members, ...general } = problem('skipped');
+  expect(headlineFor(MEMBERS, { absent, problems: [general, problem('check', 'web1')] }).problem).toBe(
+    'db1 stopped over 10 minutes ago. Service db is down. Problems on web1. The cluster has 1 problem.',
+  );
 });

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import type { MemberRecord } from '../../../../src/api/health.ts';
 import { dutiesOf } from '../../../../src/servers/ui/model/duties.ts';
 import { describeEntry } from '../../../../src/servers/ui/model/format.ts';
-import { headlineOf } from '../../../../src/servers/ui/model/headline.ts';
 import { facetsOf, findServices } from '../../../../src/servers/ui/model/search.ts';
 import { endpointOf, summariesOf } from '../../../../src/servers/ui/model/services.ts';
 import { fakeServices } from '../../../support/page/fake-services.ts';
+import { headlineFor } from './headline-of.ts';
 
 function member(name: string, tags: Record<string, string> = {}): MemberRecord {
   const common = { address: '10.0.0.1', port: 7946, agent: 'reeve 0.2.0', self: false };
@@ -21,7 +21,9 @@ describe('the headline', () => {
     [['web1/api', 'web2/web'], 'Services api and web are failing on web2 and web1.'],
     [['web1/api', 'web2/api'], 'Service api is down.'],
   ])('with the failing instances %j reports %j', (failing, expected) => {
-    expect(headlineOf(MEMBERS, [], fakeServices(MEMBERS, new Set(failing))).problem).toBe(expected);
+    expect(headlineFor(MEMBERS, { services: fakeServices(MEMBERS, new Set(failing)) }).problem).toBe(
+      expected,
+    );
   });
 
   it.each<[MemberRecord[], string[], string]>([
@@ -40,13 +42,16 @@ describe('the headline', () => {
   ])('names a member with a failed handler only once (%#)', (members, failing, expected) => {
     const handler = { what: 'handler', severity: 'warning', text: '', next: '' } as const;
     const reported = [{ ...handler, members: members.map(({ name }) => name) }];
-    const { problem, rest } = headlineOf(members, [], fakeServices(members, new Set(failing)), reported);
+    const { problem, rest } = headlineFor(members, {
+      services: fakeServices(members, new Set(failing)),
+      problems: reported,
+    });
     expect(`${problem} ${rest}`).toBe(expected);
   });
 
   it('reports a failing host check once, and not for each service', () => {
     const members = [member('web1', { health: 'failing' }), member('web2')];
-    expect(headlineOf(members, [], fakeServices(members, new Set())).problem).toBe(
+    expect(headlineFor(members, { services: fakeServices(members, new Set()) }).problem).toBe(
       'The checks of web1 are failing.',
     );
   });

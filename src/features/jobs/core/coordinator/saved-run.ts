@@ -1,10 +1,12 @@
-import type {
-  JobPlan,
-  RunState,
-  RunStatus,
-  RunSummary,
-  TargetRecord,
-  TargetState,
+import {
+  isFailure,
+  type JobPlan,
+  MAX_FAILED_NAMES,
+  type RunState,
+  type RunStatus,
+  type RunSummary,
+  type TargetRecord,
+  type TargetState,
 } from '../../../../api/jobs.ts';
 import { sha256Hex } from '../../../../wire/digest.ts';
 import type { Run, SavedRun } from '../messages.ts';
@@ -53,6 +55,7 @@ export function endedRun(
 export function summaryOf({ run, term, state, reason, endedAt, targets }: SavedRun): RunSummary {
   const counts: Record<string, number> = {};
   for (const target of targets) counts[target.state] = (counts[target.state] ?? 0) + 1;
+  const failed = targets.filter((target) => isFailure(target.state)).slice(0, MAX_FAILED_NAMES);
   return {
     id: run.plan.request.id,
     job: run.plan.request.job,
@@ -64,6 +67,7 @@ export function summaryOf({ run, term, state, reason, endedAt, targets }: SavedR
     ...(endedAt !== undefined && { endedAt }),
     total: targets.length,
     counts,
+    ...(failed.length > 0 && { failedOn: failed.map(({ node }) => node) }),
   };
 }
 
