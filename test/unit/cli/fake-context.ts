@@ -6,6 +6,7 @@ import { answerShell } from '../../../src/cli/commands/completion/complete.ts';
 import { main } from '../../../src/cli/main.ts';
 import { terminalText } from '../../../src/cli/output.ts';
 import type { Screen } from '../../../src/cli/screen.ts';
+import type { ShellClaim } from '../../../src/cli/shell-input.ts';
 import { shownText } from '../../../src/cli/style.ts';
 import { READER_CAPACITY } from '../../../src/events/application-readers.ts';
 import { Subscription } from '../../../src/events/subscription.ts';
@@ -26,6 +27,7 @@ export interface FakeWorld {
   readonly screen?: Partial<Screen>;
   /** Standard input. The default is an empty stream. */
   readonly stdin?: ReturnType<CommandContext['stdin']>;
+  readonly shellClaim?: ShellClaim;
   /** The name the program is called by. */
   readonly program?: string;
   readonly env?: CommandContext['env'];
@@ -98,6 +100,7 @@ export function fakeContext(world: FakeWorld = {}) {
     },
     screen: { ...PIPE, ...world.screen },
     stdin: () => world.stdin ?? Readable.from([]),
+    shellClaim: () => world.shellClaim,
     connect: world.connect ?? (async () => client),
     parseAgentFlags: async (words) =>
       (await import('../../../src/cli/commands/run.ts')).parseAgentFlags(words),

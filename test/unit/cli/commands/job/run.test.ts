@@ -165,6 +165,18 @@ describe('the standard input of job run', () => {
     expect(tooLong.stderr).toContain('exceeds the limit of 1 MiB');
   });
 
+  it('is refused and read to its end if the calling shell shares it, unless it is empty', async () => {
+    const shared = (stdin: Readable) =>
+      job(['run', 'deploy'], new FakeAgent(), { stdin, shellClaim: 'shared' });
+    const lines = Readable.from([Buffer.alloc(2 << 20, 'a\n'), Buffer.from('b\n')]);
+    const refused = await shared(lines);
+    expect([refused.code, lines.readableEnded]).toEqual([1, true]);
+    expect(refused.stderr).toMatch(/Nothing was started.*-stdin=false.*-stdin\./s);
+    expect((await shared(Readable.from([]))).code).toBe(0);
+    const idle = new PassThrough();
+    expect([(await shared(idle)).code, idle.destroyed]).toEqual([0, true]);
+  });
+
   it('is empty for an idle pipe, for a terminal and with -stdin=false', async () => {
     const typed = () => Readable.from([Buffer.from('x')]);
     expect(inputOf(await withInput(new PassThrough()))).toBe('');
