@@ -1,5 +1,6 @@
 // Builds the initial request of an HTTP check and the requests that follow redirects.
 
+import { isIP } from 'node:net';
 import type { HttpOptions } from '../spec.ts';
 
 export interface Request {
@@ -39,12 +40,36 @@ export function redirected(request: Request, status: number, location: string): 
   const keepsCredentials =
     url.origin === from.origin || (from.protocol === 'http:' && url.protocol === 'https:');
   const headers = request.headers.filter(([name]) => keepsCredentials || !CREDENTIAL_HEADER.test(name));
-  const keepsMethod = status === 307 || status === 308 || request.method === 'HEAD';
-  return {
-    url,
-    method: keepsMethod ? request.method : 'GET',
-    headers: withDefaults(headers, basicAuth(url)),
-  };
+  return { url, method: methodAfter(request, status), headers: withDefaults(headers, basicAuth(url)) };
+}
+
+/**
+ * The same request at the same address under the site's canonical name, if that is all that a redirect to another host
+ * asks for. It has none of the configured headers, because the name may still belong to another site.
+ */
+export function canonicalRequest(
+  request: Request,
+  status: number,
+  location: string,
+): (Request & { readonly name: string }) | undefined {
+  const { url: from, headers } = request;
+  const to = new URL(location, from);
+  const isUnnamed = from.hostname === 'localhost' || isIP(hostOf(from)) !== 0;
+  if (!isUnnamed || headerValue(headers, 'Host') !== undefined) return undefined;
+  // `port` is empty for the default port of either scheme.
+  const isUpgrade = from.protocol === 'http:' && to.protocol === 'https:' && to.port === '';
+  const keepsPort = to.port === from.port && (to.protocol === from.protocol || isUpgrade);
+  if (!keepsPort || to.pathname !== from.pathname || to.search !== from.search) return undefined;
+  const url = new URL(to);
+  url.hostname = from.hostname;
+  return { url, method: methodAfter(request, status), headers: [['Host', to.host]], name: hostOf(to) };
+}
+
+/** The URL's host without the brackets of an IPv6 address. */
+export const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '');
+
+function methodAfter({ method }: Request, status: number): string {
+  return status === 307 || status === 308 || method === 'HEAD' ? method : 'GET';
 }
 
 /** Serializes the request. A configured header with an empty value removes the default header of that name. */

@@ -1,6 +1,7 @@
 import { createServer as createHttp, type IncomingMessage } from 'node:http';
 import { createServer, type Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
+import { canonicalRequest } from '../../../../src/features/checks/probes/http-request.ts';
 import { ResponseReader } from '../../../../src/features/checks/probes/http-response.ts';
 import { OUTPUT_BYTES } from '../../../../src/features/checks/probes/network.ts';
 import { listen, probe } from './servers.ts';
@@ -196,5 +197,55 @@ describe('a redirect in an HTTP check', () => {
     ]);
     const credentials = [`Basic ${btoa('me:pw')}`, 'a=b'];
     expect(sent).toEqual([credentials, credentials, [undefined, undefined]]);
+  });
+});
+
+describe("a redirect to the site's own name", () => {
+  /** Redirects every other name to `location`, in which PORT is the server's port. */
+  async function site(status: number, location = 'http://shop.test:PORT/up?a=1') {
+    const requests: IncomingMessage[] = [];
+    const server = createHttp((request, response) => {
+      requests.push(request);
+      if (request.headers.host?.startsWith('shop.test')) response.writeHead(status).end('no upstream');
+      else response.writeHead(301, { location: location.replace('PORT', `${port}`) }).end();
+    });
+    const port = await listen(server);
+    return { url: `http://user:secret@127.0.0.1:${port}/up?a=1`, requests };
+  }
+
+  it('fails if the same address answers 502 under that name, and sends it no credentials', async () => {
+    const { url, requests } = await site(502);
+    expect(await probe(url, { headers: new Map([['X-Key', 'secret']]) })).toEqual({
+      verdict: 'failing',
+      text: 'HTTP 502 for shop.test',
+      output: 'no upstream',
+    });
+    expect(requests.map(({ headers }) => 'authorization' in headers || 'x-key' in headers)).toEqual([
+      true,
+      false,
+    ]);
+  });
+
+  it.each([200, 302, 404])('passes if the site answers %i', async (status) => {
+    expect(await probe((await site(status)).url)).toMatchObject({ verdict: 'passing' });
+  });
+
+  it.each([
+    ['another path', 'http://shop.test:PORT/login?a=1', {}],
+    ['another query', 'http://shop.test:PORT/up', {}],
+    ['another port', 'https://shop.test/up?a=1', {}],
+    ['a Host header', undefined, { headers: new Map([['Host', 'app.test']]) }],
+    ['follow_redirects off', undefined, { followRedirects: false }],
+  ])('is not repeated with %s', async (_what, location, options) => {
+    const { url, requests } = await site(502, location);
+    expect(await probe(url, options)).toMatchObject({ verdict: 'passing' });
+    expect(requests).toHaveLength(1);
+  });
+
+  it('goes from port 80 to HTTPS on port 443 of the same address', () => {
+    const request = { url: new URL('http://127.0.0.1/up'), method: 'GET', headers: [] };
+    const repeated = canonicalRequest(request, 301, 'https://shop.test/up');
+    expect([repeated?.url.href, repeated?.name]).toEqual(['https://127.0.0.1/up', 'shop.test']);
+    expect(canonicalRequest(request, 301, 'https://shop.test:8443/up')).toBeUndefined();
   });
 });

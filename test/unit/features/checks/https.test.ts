@@ -90,6 +90,19 @@ describe('an HTTPS check', needs({ program: 'openssl' }), () => {
     expect((await named('db.example')).text).toContain('the certificate does not match the server name');
   });
 
+  it.each([
+    ['web.example', 'failing'],
+    ['login.example', 'passing'],
+  ])('that is redirected to %s and gets 502 under that name is %s', async (name, verdict) => {
+    const pair = { key: readFileSync(at('web.key')), cert: readFileSync(at('web.pem')) };
+    const server = createServer(pair, ({ headers }, response) => {
+      if (headers.host?.startsWith(name)) response.writeHead(502).end();
+      else response.writeHead(301, { location: `https://${name}:${port}/` }).end();
+    });
+    const port = await listen(server);
+    expect(await probe(`https://127.0.0.1:${port}/`, {}, store(['ca.pem']))).toMatchObject({ verdict });
+  });
+
   it('verifies an IPv6 address', async () => {
     expect(await probe(`https://[::1]:${await serve('::1')}/`, {}, store(['ca.pem']))).toMatchObject({
       text: 'HTTP 200',
