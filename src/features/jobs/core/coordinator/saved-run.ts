@@ -52,7 +52,7 @@ export function endedRun(
   };
 }
 
-export function summaryOf({ run, term, state, reason, endedAt, targets }: SavedRun): RunSummary {
+export function summaryOf({ run, term, state, reason, endedAt, targets, replacedBy }: SavedRun): RunSummary {
   const counts: Record<string, number> = {};
   for (const target of targets) counts[target.state] = (counts[target.state] ?? 0) + 1;
   const failed = targets.filter((target) => isFailure(target.state)).slice(0, MAX_FAILED_NAMES);
@@ -68,11 +68,12 @@ export function summaryOf({ run, term, state, reason, endedAt, targets }: SavedR
     total: targets.length,
     counts,
     ...(failed.length > 0 && { failedOn: failed.map(({ node }) => node) }),
+    ...(replacedBy && { replacedBy }),
   };
 }
 
 export function statusOf(saved: SavedRun): RunStatus {
-  const { run, version, targets, notes, isCurrent, isUnsaved, replacedBy } = saved;
+  const { run, version, targets, notes, isCurrent, isUnsaved } = saved;
   const { plan, omitted } = run;
   return {
     ...summaryOf(saved),
@@ -83,7 +84,6 @@ export function statusOf(saved: SavedRun): RunStatus {
     ...(omitted && { omitted }),
     ...(isCurrent && { isCurrent }),
     ...(isUnsaved && { isUnsaved }),
-    ...(replacedBy && { replacedBy }),
   };
 }
 
