@@ -3,7 +3,7 @@ import type { Millis } from '../../base/machine.ts';
 
 /** Every push/pull carries the table. Beyond this limit, the name with the oldest event is dropped. */
 export const MAX_FORGOTTEN_NAMES = 64;
-const MAX_NAME_LENGTH = 128;
+export const MAX_FORGOTTEN_NAME_LENGTH = 128;
 
 export interface ForgottenEvent {
   readonly name: string;
@@ -28,7 +28,7 @@ export class ForgottenEvents {
   /** True if the table certainly has had neither this event nor a later one of its name. */
   lacks({ name, ltime }: ForgottenEvent): boolean {
     const isNewer = ltime > (this.#newest.get(name)?.ltime ?? 0);
-    return isNewer && ltime >= this.#completeFrom && name.length <= MAX_NAME_LENGTH;
+    return isNewer && ltime >= this.#completeFrom && name.length <= MAX_FORGOTTEN_NAME_LENGTH;
   }
 
   add(event: ForgottenEvent): void {

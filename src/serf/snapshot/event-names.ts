@@ -1,4 +1,4 @@
-// A node that stops forgets its events, so it saves the name and the time of each name's newest one.
+// A node that stops or crashes forgets its events, so it saves the name and the time of each name's newest one.
 
 import type { SavedEventName } from '../config.ts';
 import { whole, wholeNumber } from './line-syntax.ts';

@@ -127,5 +127,5 @@ export function userEventsOn({
   queues,
   pipeline,
 }: Pick<Bench, 'context' | 'queues' | 'pipeline'>): UserEvents {
-  return new UserEvents(context, queues, pipeline, { synced: nothing, seen: nothing });
+  return new UserEvents(context, queues, pipeline, { synced: nothing, seen: nothing, eventNames: nothing });
 }

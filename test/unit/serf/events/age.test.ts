@@ -12,6 +12,7 @@ function node(config = {}, wallMs = 10_000) {
   const events = new UserEvents(on.context, on.queues, on.pipeline, {
     synced: () => state.recorded++,
     seen: () => {},
+    eventNames: () => {},
   });
   events.cutoff.start(0);
   state.wall = wallMs;

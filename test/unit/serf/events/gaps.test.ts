@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { MAX_FORGOTTEN_NAMES } from '../../../../src/serf/events/forgotten.ts';
+import { UserEvents } from '../../../../src/serf/events/user-events.ts';
 import { Recorder } from '../../../../src/serf/snapshot/recorder.ts';
 import { restoredConfigOf, Snapshot } from '../../../../src/serf/snapshot/snapshot.ts';
 import { bench, userEventsOn } from '../../../support/machines/serf-parts.ts';
@@ -54,6 +55,15 @@ describe("an entry in a peer's table", () => {
     expect(sync([flush(2, 0)], { eventLTime: 3 })).toEqual([]);
     expect([sync([flush(7, 101)]), sync([flush(8, 99)])]).toEqual([[], [8]]);
   });
+
+  it.each([
+    ['after', 99, [1]],
+    ['before', 101, []],
+  ])("judges a cluster's first event by its age, if it was sent %s the start", (_, ageSeconds, gaps) => {
+    const { sync } = node({});
+    sync([], { eventLTime: 1 });
+    expect(sync([flush(1, ageSeconds)], { eventLTime: 2 })).toEqual(gaps);
+  });
 });
 
 it('shares only the names that have left the push/pull, and a limited number of them', () => {
@@ -98,6 +108,16 @@ describe('the snapshot', () => {
       recorder.eventNames(NOW, before.events.newestByName()),
     );
     expect(node({ eventNames }).events.forgotten(0)).toEqual(expected);
+  });
+
+  it("keeps each name's newest event through a crash", () => {
+    const { eventNames } = restored({ peerStore: { willReturn: true } }, (recorder) => {
+      const { context, queues, pipeline } = bench();
+      const events = new UserEvents(context, queues, pipeline, recorder);
+      const message = { name: 'flush', payload: Buffer.from('secret'), coalesce: false, ageSeconds: 5 };
+      for (const ltime of [1, 3, 2]) events.receive(NOW, { ...message, ltime });
+    });
+    expect(node({ eventNames }).events.forgotten(0)).toEqual([flush(3, 15)]);
   });
 
   it('keeps the boot', () => {

@@ -45,6 +45,14 @@ it('collects the events of a stop once, marks all but the newest as stale, and p
   expect([taken(), on.events, on.log]).toEqual([[], [], []]);
 });
 
+it('marks all but one of the missed events with the same name and time as stale', () => {
+  const { events, receive, join } = node();
+  join(6, []);
+  for (const text of ['v8', 'v10', 'v9']) receive(5, { payload: Buffer.from(text) });
+  const newest = events.missed.take().filter(({ stale }) => !stale);
+  expect(newest.map(({ payload }) => String(payload))).toEqual(['v10']);
+});
+
 it('omits an event that gossip has delivered before the join', () => {
   const { receive, join, taken } = node();
   receive(6, { name: 'deploy' });
@@ -188,6 +196,7 @@ it.each([
   const events = new UserEvents(context, queues, pipeline, {
     synced: () => undefined,
     seen: () => undefined,
+    eventNames: () => undefined,
   });
   const receive = (ltime: number) => events.receive(0, { ltime, name: 'a', payload: null, coalesce: false });
   context.state = state;

@@ -12,6 +12,7 @@ it.each(releasesSince('0.12.0'))('an event keeps its age in a restart from relea
   const events = new UserEvents(on.context, on.queues, on.pipeline, {
     synced: () => undefined,
     seen: () => undefined,
+    eventNames: () => undefined,
   });
   events.markSeen(0, slot);
   expect(events.slots(2_000)[0].events).toMatchObject([{ name: 'deploy', ageSeconds: 5 }]);

@@ -48,6 +48,21 @@ describe('a node', () => {
     },
   );
 
+  it.each([
+    ['v1', 'v2'],
+    ['v9', 'v10'],
+    ['', 'a'],
+  ])("marks '%s' as stale if '%s' has arrived first with the same name and time", (lesser, greater) => {
+    const deliveredAfter = (...arrivals: [name: string, payload: string][]): string[] => {
+      const node = addSerf(new World(1), 'n', 1);
+      for (const [name, payload] of arrivals) receive(node, name, 1, false, payload);
+      return delivered(node);
+    };
+    expect(deliveredAfter(['a', greater], ['a', lesser])).toEqual(['a 1', 'a 1 stale']);
+    expect(deliveredAfter(['a', lesser], ['a', greater])).toEqual(['a 1', 'a 1']);
+    expect(deliveredAfter(['b', greater], ['a', lesser])).toEqual(['b 1', 'a 1']);
+  });
+
   it('recognizes a stale event after a planned restart', () => {
     const before = addSerf(new World(1), 'n', 1);
     receive(before, 'a', 5);
