@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { maintainerScript } from '../../../scripts/package/maintainer-script.ts';
+import { ipvsFiles } from '../../../src/cli/commands/recipe/ipvs.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
 /** The post-removal script of the Debian package, with the system's directories moved into a temporary folder. */
@@ -29,6 +30,17 @@ it.each([
   writeFileSync(join(root, 'etc/reeve', file), JSON.stringify({ keyring_file: keyring }, null, 2));
   runPostrm(root, action);
   expect(existsSync(keyring)).toBe(isKept);
+});
+
+it("a purge deletes the keepalived recipe's kernel settings", () => {
+  const root = newRoot();
+  const files = ipvsFiles({ source: 'keepalived', name: 'mail', directory: '/etc/reeve' });
+  for (const { path, text } of files) {
+    mkdirSync(dirname(root + path));
+    writeFileSync(root + path, text);
+  }
+  runPostrm(root, 'purge');
+  expect(files.map(({ path }) => existsSync(root + path))).toEqual([false, false]);
 });
 
 const ADDED = `# Added by reeve. 'reeve recipe remove' deletes this line and the next.\ninclude "reeve.conf"\n`;
