@@ -53,7 +53,7 @@ export function removeDependency(host: Host): void {
   host.succeed(`
 mkdir -p /srv/mirror /tmp/package/DEBIAN; cd /srv/mirror
 dpkg-query -s libatomic1 | grep -v '^Status:' >/tmp/package/DEBIAN/control
-cp -a --parents /usr/lib/*/libatomic.so.1* /tmp/package
+(cd / && cp -a --parents usr/lib/*/libatomic.so.1* /tmp/package)
 dpkg-deb --build /tmp/package libatomic1.deb
 {
   echo 'Filename: ./libatomic1.deb'
