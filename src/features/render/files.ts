@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { isUnitStopped } from '../../system/systemd/unit-state.ts';
+import { isUnitStopped, queryUnit } from '../../system/systemd/unit-state.ts';
+import { UnitWatch } from '../../system/systemd/unit-watch.ts';
 import type { RenderContext } from './context.ts';
 import { holdsContent } from './file/compose.ts';
 import { isBeingWritten } from './file/open-writers.ts';
@@ -26,6 +27,8 @@ export function systemFiles(isOpen = isBeingWritten) {
     readUnloaded: ({ target }: RendererSpec, spare: string | undefined) =>
       withTarget(target, spare, readUnloaded).catch(() => undefined),
     isUnitStopped,
+    watchUnits: ({ clock }: RenderContext, signal: AbortSignal): Pick<UnitWatch, 'statesOf'> =>
+      new UnitWatch(clock, (unit) => queryUnit(unit, signal)),
     watch: ({ clock, ownWrites }: RenderContext, onChange: () => void) =>
       new TargetWatch(clock, onChange, isOpen, ownWrites),
   };

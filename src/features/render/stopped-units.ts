@@ -1,5 +1,6 @@
 import type { HealthProblem } from '../../api/health.ts';
 import { throttled } from '../../system/platform/throttle.ts';
+import type { UnitOutage, UnitState, UnitWatch } from '../../system/systemd/unit-watch.ts';
 import type { RenderContext } from './context.ts';
 import { classifyReload, classifyUnit } from './core/reload-command.ts';
 import { nginxMasters, readsFile } from './reload/stray-nginx.ts';
@@ -15,26 +16,30 @@ export const nginxUnits = ({ commands }: RendererSpec): string[] =>
 /** Finds the units that renderers reload, but that are not running. A reload of such a unit usually succeeds. */
 export class StoppedUnits {
   readonly refresh: () => Promise<void>;
-  #stopped: ReadonlySet<string> = new Set();
+  readonly #specs: RenderContext['specs'];
+  #states: ReadonlyMap<string, UnitState> = new Map();
   #strays: ReturnType<typeof nginxMasters> = [];
 
-  constructor(
-    { clock, specs }: Pick<RenderContext, 'clock' | 'specs'>,
-    isStopped: (unit: string) => Promise<boolean>,
-  ) {
+  constructor({ clock, specs }: Pick<RenderContext, 'clock' | 'specs'>, watch: Pick<UnitWatch, 'statesOf'>) {
+    this.#specs = specs;
     this.refresh = throttled(clock, CACHE_MS, async () => {
-      const stopped = new Set<string>();
-      for (const unit of new Set(specs().flatMap(({ commands }) => classifyReload(commands.reload).units)))
-        if (await isStopped(unit)) stopped.add(unit);
-      this.#stopped = stopped;
-      this.#strays = [...stopped].some(isNginx) ? nginxMasters() : [];
+      const units = specs().flatMap(({ commands }) => classifyReload(commands.reload).units);
+      this.#states = await watch.statesOf(new Set(units));
+      this.#strays = units.some((unit) => isNginx(unit) && this.#hasStopped(unit)) ? nginxMasters() : [];
     });
   }
 
-  /** The renderer's units that are not running. An nginx that serves outside its unit counts as running. */
+  /** The renderer's units that have stopped, or that have been starting or stopping for longer than a restart takes. */
   of(spec: RendererSpec): readonly string[] {
-    if (this.strayProblem(spec) !== undefined) return [];
-    return classifyReload(spec.commands.reload).units.filter((unit) => this.#stopped.has(unit));
+    return this.#outagesOf(spec)
+      .filter(({ name, mayBeRestarting }) => !mayBeRestarting || this.#hasStopped(name))
+      .map(({ name }) => name);
+  }
+
+  /** A unit of any renderer that is not running. A unit that may be restarting comes last. */
+  outage(): UnitOutage | undefined {
+    const outages = this.#specs().flatMap((spec) => this.#outagesOf(spec));
+    return outages.find(({ mayBeRestarting }) => !mayBeRestarting) ?? outages[0];
   }
 
   problems(spec: RendererSpec): readonly HealthProblem[] {
@@ -43,15 +48,22 @@ export class StoppedUnits {
     return this.of(spec).map((unit) => ({
       what: 'unit',
       severity: 'warning',
-      text: `${unit} is not running, so it does not use the file of renderer '${spec.name}'`,
-      next: `see 'systemctl status ${unit}', and run 'systemctl enable --now ${unit}'`,
+      ...(this.#hasStopped(unit)
+        ? {
+            text: `${unit} is not running, so it does not use the file of renderer '${spec.name}'`,
+            next: `see 'systemctl status ${unit}', and run 'systemctl enable --now ${unit}'`,
+          }
+        : {
+            text: `${unit} has not finished starting or stopping, so it does not use the file of renderer '${spec.name}'`,
+            next: `see 'systemctl status ${unit}' and 'journalctl -u ${unit}'`,
+          }),
     }));
   }
 
   /** Reports an nginx that serves requests although its unit is stopped. */
   strayProblem(spec: RendererSpec): HealthProblem | undefined {
     const units = nginxUnits(spec);
-    const unit = units.every((name) => this.#stopped.has(name)) && units[0];
+    const unit = units.every((name) => this.#hasStopped(name)) && units[0];
     const pid = unit && this.#strays.find(({ title }) => readsFile(title, spec.target, unit))?.pid;
     if (!pid) return undefined;
     return {
@@ -60,5 +72,19 @@ export class StoppedUnits {
       text: `nginx runs as process ${pid} outside the stopped unit ${unit}, so it does not reload ${spec.target}`,
       next: `stop it with 'kill -QUIT ${pid}', and run 'systemctl start ${unit}'`,
     };
+  }
+
+  /** An nginx that serves outside its unit counts as running. */
+  #outagesOf(spec: RendererSpec): readonly UnitOutage[] {
+    if (this.strayProblem(spec) !== undefined) return [];
+    return classifyReload(spec.commands.reload).units.flatMap((name) => {
+      const state = this.#states.get(name);
+      if (state === undefined || state.activity === 'running') return [];
+      return { name, mayBeRestarting: state.mayBeRestarting };
+    });
+  }
+
+  #hasStopped(unit: string): boolean {
+    return this.#states.get(unit)?.activity === 'stopped';
   }
 }

@@ -29,7 +29,12 @@ export async function systemctl(
 
 /** Reads properties of reeve.service. A property that this version of systemd lacks is empty. */
 export async function unitProperties<const N extends string>(...names: N[]): Promise<Record<N, string>> {
-  const lines = (await systemctl(['show', `--property=${names.join(',')}`, SERVICE_UNIT])).split('\n');
+  return propertiesIn(await systemctl(['show', `--property=${names.join(',')}`, SERVICE_UNIT]), names);
+}
+
+/** Parses the output of `systemctl show`. */
+export function propertiesIn<N extends string>(text: string, names: readonly N[]): Record<N, string> {
+  const lines = text.split('\n');
   const read = (name: string): string =>
     lines.find((line) => line.startsWith(`${name}=`))?.slice(name.length + 1) ?? '';
   return Object.fromEntries(names.map((name) => [name, read(name)])) as Record<N, string>;

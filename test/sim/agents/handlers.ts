@@ -62,6 +62,7 @@ function fakeFiles(agent: Agent): RenderFiles {
     render: (transaction) => render(agent, transaction),
     readUnloaded: async () => undefined,
     isUnitStopped: async () => false,
+    watchUnits: () => ({ statesOf: async () => new Map() }),
     watch: () => ({ start() {}, stop() {}, wasRight() {} }) as never,
   };
 }

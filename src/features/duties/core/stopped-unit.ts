@@ -6,6 +6,14 @@ import { type ClusterState, type DutyRule, fitFor } from './ownership.ts';
 
 export interface StoppedUnit {
   readonly name: string;
+  /** True during the first seconds in which the unit starts or stops. */
+  readonly mayBeRestarting: boolean;
+}
+
+/** What this node knows about the units of its renderers. Undefined if all of them run. */
+export type UnitReport = StoppedUnit | 'unknown' | undefined;
+
+export interface StoppedUnitFacts extends StoppedUnit {
   /** True if a candidate without a stopped unit can take this node's place. */
   readonly hasAlternative: boolean;
 }
@@ -14,13 +22,13 @@ export interface StoppedUnit {
 export function stoppedUnitOf(
   { name: duty, virtualIp, sticky, count }: DutyRule,
   { self, members }: Pick<ClusterState, 'self' | 'members'>,
-  unit: string | undefined,
-): StoppedUnit | undefined {
-  if (unit === undefined || virtualIp === undefined) return undefined;
+  unit: UnitReport,
+): StoppedUnitFacts | undefined {
+  if (unit === undefined || unit === 'unknown' || virtualIp === undefined) return undefined;
   const fit = new Set(fitFor(duty, members).map(({ name }) => name));
   const isServing = (member: MemberInfo): boolean => {
     const status = dutyStatusesOf(member).get(duty);
-    // A member whose tags are full omits both the digest and the flag, so its state is unknown.
+    // A member omits both the digest and the flag if its tags are full, or if it has not checked its units yet.
     return status?.addressDigest === addressDigestOf(virtualIp) && status.hasStoppedUnit !== true;
   };
   const serving = members.filter(
@@ -31,5 +39,5 @@ export function stoppedUnitOf(
   const hasAlternative = sticky
     ? serving.some((member) => !ownedBy(member).has(duty))
     : serving.length >= count;
-  return { name: unit, hasAlternative };
+  return { ...unit, hasAlternative };
 }

@@ -1,10 +1,11 @@
 import type { Millis } from '../../../../src/base/machine.ts';
 import { separate } from '../../../../src/sim/world/network/conditions.ts';
 import { addressesOf, cutFor } from '../faults.ts';
+import type { Host } from '../host.ts';
 import { pick, type Stage } from '../stage.ts';
 import type { TrialOptions } from '../trial.ts';
 import type { Workload } from '../workload.ts';
-import { configureDuty } from './work.ts';
+import { AS_IN_3_0, configureDuty, DEFAULT_ADDRESS } from './work.ts';
 import { DutyWorkload } from './workload.ts';
 
 /** A restart of a member other than the owner is short enough for the shortest lease, even if it is the only voter. */
@@ -15,7 +16,7 @@ const PLANNED_GAP_MS: Millis = 2_000;
 /** This partition is longer than most leases, but too short for a takeover without a lease. */
 const UPGRADE_PARTITION_MS: Millis = 6_000;
 
-/** Simulations of a duty with voters alone, with fewer faults and stronger guarantees than the combined simulation. */
+/** Simulations of a duty alone, with fewer faults and stronger guarantees than the combined simulation. */
 export const DUTY_VARIANTS = {
   duty: { workloads: [(stage) => new DutyWorkload(stage, 'voters')] },
   planned: { workloads: [plannedChanges], faults: [], isNetworkIdeal: true },
@@ -27,6 +28,8 @@ export const DUTY_VARIANTS = {
     isNetworkIdeal: true,
   },
   upgrade: { workloads: [upgrade], faults: ['crash', 'power loss'], isNetworkIdeal: true },
+  address: { workloads: [addressInMixedCluster] },
+  'address-upgrade': { workloads: [addressUpgrade], faults: [], isNetworkIdeal: true },
 } satisfies Record<string, TrialOptions>;
 
 /** Adds the invariant that the first owner keeps the duty and its epoch. */
@@ -35,6 +38,43 @@ function withoutHandover(stage: Stage, workload: DutyWorkload): Workload {
     if (workload.monitor.tenures > 1) stage.fail('no-handover', 'the first ownership has ended');
   };
   return Object.assign(workload, { check });
+}
+
+/** Makes the host's next agent behave as either this release or 3.0.0. */
+function installRelease({ random }: Stage, host: Host, { terms }: DutyWorkload): void {
+  configureDuty(host, terms, pick(random, [DEFAULT_ADDRESS, DEFAULT_ADDRESS, AS_IN_3_0]));
+}
+
+/** A virtual IP with the default lease under all faults, while its candidates are upgraded and rolled back. */
+function addressInMixedCluster(stage: Stage): Workload {
+  const workload = new DutyWorkload(stage, 'address');
+  workload.commands = {
+    ...workload.commands,
+    'duty: other release': () => {
+      const host = pick(stage.random, workload.candidates);
+      installRelease(stage, host, workload);
+      host.restart();
+    },
+  };
+  return workload;
+}
+
+/** Upgrades and rollbacks in any order, which must neither move the address nor cause a warning. */
+function addressUpgrade(stage: Stage): Workload {
+  const { world, random } = stage;
+  const workload = new DutyWorkload(stage, 'address');
+  let freeAt: Millis = 0;
+  workload.commands = {
+    'duty: other release': () => {
+      if (world.now < freeAt) return;
+      const host = pick(random, workload.candidates);
+      const delayMs = random.float() * MAX_OWNER_DELAY_MS;
+      freeAt = world.now + delayMs + PLANNED_GAP_MS;
+      installRelease(stage, host, workload);
+      host.restart(delayMs);
+    },
+  };
+  return withoutHandover(stage, workload);
 }
 
 /** Restarts and reloads, one at a time. */

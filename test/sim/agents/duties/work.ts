@@ -82,6 +82,11 @@ export function configureDuty(host: Host, { leaseMs, voters }: LeaseTerms, more:
   host.config['duties'] = { [DUTY]: { command: ['duty'], ...lease, ...more } };
 }
 
+/** The duty that the address recipe writes by default. */
+export const DEFAULT_ADDRESS = { command: ['duty', '10.9.9.9/32', 'eth0'], quorum: '50%' };
+/** With this `grace`, an agent treats that duty as 3.0.0 does: it announces no lease, and ignores heartbeats. */
+export const AS_IN_3_0 = { ...DEFAULT_ADDRESS, grace: '10s' };
+
 /** Gives the host a saved state without votes, so that its voter does not abstain for the first 10 s. */
 export function giveEmptyVotes({ machine: { disk } }: Host): void {
   disk.replace(new Map([...disk.files, ['votes.json', Buffer.from('{"votes":[],"evictedEpoch":0}')]]));

@@ -6,9 +6,9 @@ import type { Host } from '../host.ts';
 import { pick, type Stage, upTo } from '../stage.ts';
 import type { Action, Workload } from '../workload.ts';
 import { DutyMonitor } from './monitor.ts';
-import { configureDuty, DUTY, DutyWork, giveEmptyVotes, type LeaseTerms } from './work.ts';
+import { configureDuty, DEFAULT_ADDRESS, DUTY, DutyWork, giveEmptyVotes, type LeaseTerms } from './work.ts';
 
-export type DutyMode = 'voters' | 'heartbeats' | 'gossip';
+export type DutyMode = 'voters' | 'heartbeats' | 'gossip' | 'address';
 
 /** The longest ordinary run of the duty's script. It fits into the time that the shortest lease reserves for `lost`. */
 const MAX_SCRIPT_MS: Millis = 250;
@@ -55,10 +55,14 @@ export class DutyWorkload implements Workload {
     this.#mode = mode;
     const voters = hosts.slice(-pick(random, [1, 2, 3, 3, 3, 3, 4, 5])).map(({ name }) => name);
     const leaseMs = pick(random, [1_000, 2_000, 2_000, 2_000, 3_000, 10_000]);
-    this.terms = mode === 'gossip' ? NO_LEASE : { leaseMs, voters: mode === 'voters' ? voters : [] };
+    this.terms =
+      mode === 'gossip' || mode === 'address'
+        ? NO_LEASE
+        : { leaseMs, voters: mode === 'voters' ? voters : [] };
     this.candidates = hosts.slice(0, pick(random, [2, 2, 3]));
     stage.note?.(`duty: ${JSON.stringify(this.terms)} on ${this.candidates.map(({ name }) => name)}`);
-    for (const host of this.candidates) configureDuty(host, this.terms);
+    for (const host of this.candidates)
+      configureDuty(host, this.terms, mode === 'address' ? DEFAULT_ADDRESS : {});
     hosts.forEach(giveEmptyVotes);
     this.#work = new DutyWork(stage, {
       plan: (host, event) => this.#plan(host, event),
@@ -160,7 +164,8 @@ export class DutyWorkload implements Workload {
   #onChange(): void {
     const { loss, tailMs, latencyMs, jitterMs } = this.#stage.world.conditions;
     // Without voters, two simultaneous claims both take effect unless each arrives within the time to contest it.
-    const isSlow = this.#mode === 'heartbeats' && 2 * (latencyMs + jitterMs) >= CLAIM_CONTEST_MS;
+    const hasHeartbeats = this.#mode === 'heartbeats' || this.#mode === 'address';
+    const isSlow = hasHeartbeats && 2 * (latencyMs + jitterMs) >= CLAIM_CONTEST_MS;
     if (this.#mode !== 'voters' && (loss + tailMs > 0 || isSlow)) this.monitor.isExclusive = false;
     this.monitor.onChange();
   }

@@ -2,14 +2,13 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Millis } from '../../../../src/base/machine.ts';
+import { DEFAULT_ADDRESS as DEFAULTS } from '../../agents/duties/work.ts';
 import type { Host } from '../../agents/host.ts';
 import { DutyCluster, type DutyConfig, FOREVER_MS } from './cluster.ts';
 
 /** Long enough for the wait after a start, failure detection and the grace period. */
 const SETTLE_MS: Millis = 60_000;
 const ADDRESS = { command: ['duty', '10.9.9.9/32', 'eth0'] };
-/** The defaults of the address recipe. */
-const DEFAULTS = { ...ADDRESS, quorum: '50%' };
 
 function clusterOf(size: number, duty: DutyConfig): DutyCluster {
   const cluster = new DutyCluster(7, size);
@@ -87,11 +86,10 @@ describe('a virtual IP of a pair whose other members are ephemeral', () => {
     expect(cluster.events).toEqual([]);
   });
 
-  it('leaves an isolated owner before the standby takes it', async () => {
+  it('leaves an isolated owner', async () => {
     const { cluster, owner, standby } = await startedWithEphemeralHosts();
     cluster.isolate(owner);
     expect(await settled(cluster)).toEqual([standby.name]);
-    expect(cluster.maxWorking).toBe(1);
   });
 
   it('has no owner during an even split, and one afterwards', async () => {
@@ -115,13 +113,11 @@ it.each([
 });
 
 describe('a lease in a partitioned pair', () => {
-  it('without voters, has a second owner only until the quorum is lost', async () => {
+  it('without voters, never has a second owner if there is a quorum', async () => {
     const { cluster, standby } = await started(2, { ...DEFAULTS, leaseMs: 2_000 });
     cluster.isolate(standby);
-    await cluster.run(5_000);
-    expect(cluster.maxWorking).toBe(2);
-    expect(cluster.working).toEqual([]);
     expect(await settled(cluster)).toEqual([]);
+    expect(cluster.maxWorking).toBe(1);
   });
 
   it('with voters, never has a second owner', async () => {
@@ -163,7 +159,7 @@ describe('a candidate that has never joined', () => {
 });
 
 function stopBalancer(...hosts: readonly Host[]): void {
-  for (const host of hosts) host.stoppedUnit = 'haproxy';
+  for (const host of hosts) host.stoppedUnit = { name: 'haproxy', mayBeRestarting: false };
 }
 
 describe.each([
@@ -175,7 +171,7 @@ describe.each([
   it('leaves an owner whose balancer has stopped, and stays away', async () => {
     const { cluster, owner, standby } = await started(2, duty);
     stopBalancer(owner);
-    expect(await cluster.untilWorking(standby)).toBeLessThan(10_000);
+    expect(await cluster.untilWorking(standby)).toBeLessThan(2_500);
     await settled(cluster);
     expect(cluster.events.filter((event) => event.startsWith(owner.name))).toEqual([`${owner.name} lost`]);
     expect(cluster.maxWorking).toBe(1);
@@ -183,7 +179,7 @@ describe.each([
 
   it('stays during a restart of the balancer', async () => {
     const { cluster, owner } = await started(2, duty);
-    stopBalancer(owner);
+    owner.stoppedUnit = { name: 'haproxy', mayBeRestarting: true };
     await cluster.run(4_000);
     owner.stoppedUnit = undefined;
     await settled(cluster);
@@ -192,7 +188,9 @@ describe.each([
 
   it('stays while every balancer is stopped, and moves to the first that starts', async () => {
     const { cluster, owner, standby } = await started(2, duty);
-    stopBalancer(owner, standby);
+    stopBalancer(standby);
+    await cluster.run(2_000);
+    stopBalancer(owner);
     await settled(cluster);
     standby.crash(0);
     await settled(cluster);
@@ -200,6 +198,16 @@ describe.each([
     standby.stoppedUnit = undefined;
     expect(await settled(cluster)).toEqual([standby.name]);
   });
+});
+
+it('a virtual IP keeps one owner if all balancers stop at the same moment', async () => {
+  const { cluster, owner, standby } = await started(2, DEFAULTS);
+  stopBalancer(owner, standby);
+  await cluster.run(3_000);
+  expect(cluster.working).toHaveLength(1);
+  cluster.events = [];
+  await settled(cluster);
+  expect(cluster.events).toEqual([]);
 });
 
 describe('a standby whose balancer has stopped', () => {

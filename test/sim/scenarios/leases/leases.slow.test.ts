@@ -3,7 +3,7 @@ import { FAULTS } from './faults.ts';
 import { tryProposers } from './trial.ts';
 import { tryLeases } from './variants.ts';
 
-describe('a lease with voters in a simulated cluster', () => {
+describe('a lease in a simulated cluster', () => {
   // `npm run sim -- leases` runs more seeds.
   it.each([
     ['proposer', 250, 'changes its owner'],
@@ -11,6 +11,8 @@ describe('a lease with voters in a simulated cluster', () => {
     ['upgrade', 10, 'changes its owner'],
     ['planned', 15, 'keeps its owner'],
     ['disks', 10, 'keeps its owner'],
+    ['address', 30, 'changes its owner'],
+    ['address-upgrade', 45, 'keeps its owner'],
   ] as const)(
     'keeps its guarantees in the variant %s with %i seeds, and %s',
     async (variant, seeds, outcome) => {

@@ -18,7 +18,8 @@ export interface LeaseTrial {
 
 /** The cheap variant gets most of the seeds. */
 export function variantOf(seed: number): VariantName {
-  return (['duty', 'planned', 'duty', 'disks', 'duty', 'upgrade'] as const)[seed % 30] ?? 'proposer';
+  const costly = ['duty', 'planned', 'duty', 'disks', 'duty', 'upgrade', 'address', 'address-upgrade'] as const;
+  return costly[seed % 30] ?? 'proposer';
 }
 
 export async function tryLeases(

@@ -73,6 +73,7 @@ export class Campaign {
     const { proposer, terms } = this.#lease;
     const owners = [...new Set([...holders, ...unleased].map(({ name }) => name))];
     const isVacant = owners.length < this.#duty.rule.count;
+    this.succession.recordQuorum(now, candidates.hasQuorum, terms.leaseMs);
     const obstacle = this.#obstacle(situation);
     const isAble = isInEffect && obstacle === undefined;
     const isGranted = holders.some(

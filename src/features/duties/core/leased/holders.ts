@@ -38,6 +38,11 @@ export class Holders {
     return true;
   }
 
+  /** The last lease of each member, even if it has ended. */
+  get all(): readonly Holder[] {
+    return [...this.#last.values()];
+  }
+
   /** The members whose lease is still running, with the highest epoch first. */
   live(now: Millis): readonly Holder[] {
     return [...this.#last.values()].filter(({ until }) => until > now).sort(byPrecedence);
@@ -71,6 +76,10 @@ export class Holders {
 
   get highestEpoch(): number {
     return Math.max(0, ...[...this.#last.values()].map(({ epoch }) => (epoch <= LAST_TIME ? epoch : 0)));
+  }
+
+  forget(name: string): void {
+    this.#last.delete(name);
   }
 
   /**

@@ -2,6 +2,7 @@ import { Counters } from '../../../../base/counters.ts';
 import type { DirectMessages } from '../../../../base/direct.ts';
 import type { Millis } from '../../../../base/machine.ts';
 import { type Random, seededRandom } from '../../../../base/random.ts';
+import type { Ping } from '../../../../view-policy/sample-pings.ts';
 import type { Duty } from '../duty.ts';
 import {
   decodeLeaseReply,
@@ -23,10 +24,12 @@ export const LEASE_TOPICS = [SIGNAL_TOPIC, LEASE_REPLY_TOPIC] as const;
 export interface LeaseLink extends Pick<DirectMessages, 'send'> {
   /** The random source for claim IDs. The source must not repeat its values after a restart. */
   readonly random: Random;
+  /** After each answer, the host must call `Leases.tick`. */
+  readonly ping: Ping;
 }
 
 /** The link for a host without a direct channel. Such a host cannot obtain a lease from voters. */
-export const NO_LINK: LeaseLink = { random: seededRandom(0), send: () => undefined };
+export const NO_LINK: LeaseLink = { random: seededRandom(0), send: () => undefined, ping: () => undefined };
 
 /**
  * The leases of all duties of one node. The host passes messages to `receive`, and calls `tick` at `nextDeadline` and
@@ -37,9 +40,10 @@ export class Leases {
   readonly #leases = new Map<string, LeasedDuty>();
   readonly #transport: LeaseTransport;
 
-  constructor({ random, send }: LeaseLink) {
+  constructor({ random, send, ping }: LeaseLink) {
     this.#transport = {
       random,
+      ping,
       signal: (to, signal) => send(to, SIGNAL_TOPIC, encodeSignal(signal)),
       request: (voter, request) => send(voter, LEASE_REQUEST_TOPIC, encodeLeaseRequest(request)),
     };

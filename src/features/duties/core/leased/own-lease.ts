@@ -1,5 +1,6 @@
 import type { Millis } from '../../../../base/machine.ts';
 import type { Random } from '../../../../base/random.ts';
+import type { Ping } from '../../../../view-policy/sample-pings.ts';
 import type { DutyRule } from '../ownership.ts';
 import { type LeaseRequest, MAX_LEASE_MS } from '../paxos-lease/messages.ts';
 import { Proposer } from '../paxos-lease/proposer.ts';
@@ -17,6 +18,7 @@ const RELEASE_TIME_FACTOR = 1.25;
 /** The functions that send lease messages to other members. These functions must not call back into the duties. */
 export interface LeaseTransport {
   readonly random: Random;
+  readonly ping: Ping;
   readonly signal: (to: string, signal: Signal) => void;
   readonly request: (voter: string, request: LeaseRequest) => void;
 }
@@ -31,7 +33,7 @@ export interface SavedLease {
   readonly heldForMs?: Millis;
 }
 
-export type LeaseTerms = Pick<DutyRule, 'leaseMs' | 'voters'>;
+export type LeaseTerms = Pick<DutyRule, 'leaseMs' | 'voters' | 'isLeaseDefault'>;
 
 /**
  * This node's lease for one duty. With voters, a majority grants the lease. Without voters, heartbeats maintain the
@@ -103,8 +105,8 @@ export class OwnLease {
     return Math.max(this.#terms.leaseMs, Math.floor((this.#extendedUntil ?? now) - now));
   }
 
-  configure(now: Millis, { leaseMs, voters }: LeaseTerms): void {
-    this.#terms = { leaseMs, voters };
+  configure(now: Millis, { leaseMs, voters, isLeaseDefault = false }: LeaseTerms): void {
+    this.#terms = { leaseMs, voters, isLeaseDefault };
     if (voters.length > 0) {
       const { random, request: send } = this.#transport;
       this.#proposer ??= new Proposer({ duty: this.#duty, voters, leaseMs, random, send });

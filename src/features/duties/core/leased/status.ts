@@ -51,7 +51,7 @@ interface StatusSources {
   readonly isInquiring: boolean;
 }
 
-/** Returns undefined if the duty has no lease configured. */
+/** Returns undefined if the duty has no lease. A default lease that is not in effect is normal, and counts as none. */
 export function leaseStatusOf(
   now: Millis,
   { duty, lease, candidates, other, isInquiring }: StatusSources,
@@ -60,6 +60,7 @@ export function leaseStatusOf(
   if (rule.leaseMs === 0) return undefined;
   const { proposer, basis, endsAt } = lease;
   const { self = '', withoutLease = [] } = candidates ?? {};
+  if (rule.isLeaseDefault && withoutLease.length > 0) return undefined;
   const own = basis !== undefined && endsAt > now ? { name: self, epoch, until: endsAt } : undefined;
   const known = own ?? other;
   const isAdopting = phase === 'owning' && proposer !== undefined && basis !== 'votes';

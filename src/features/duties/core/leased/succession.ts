@@ -22,6 +22,7 @@ export class Succession {
   #previous: string | undefined;
   #releasedAt: Millis = Number.NEGATIVE_INFINITY;
   #inquiredAt: Millis = Number.NEGATIVE_INFINITY;
+  #quorumLostAt: Millis | undefined;
 
   get successor(): string | undefined {
     return this.#successor;
@@ -57,6 +58,16 @@ export class Succession {
 
   delayUntil(at: Millis): void {
     this.#notBefore = Math.max(this.#notBefore, at);
+  }
+
+  /**
+   * When a partition heals, the quorum may return before the owner's heartbeats do. This node therefore waits for as
+   * long as it has lacked the quorum, but at most for one lease.
+   */
+  recordQuorum(now: Millis, hasQuorum: boolean, leaseMs: Millis): void {
+    const lostAt = this.#quorumLostAt;
+    if (hasQuorum && lostAt !== undefined) this.delayUntil(now + Math.min(leaseMs, now - lostAt));
+    this.#quorumLostAt = hasQuorum ? undefined : (lostAt ?? now);
   }
 
   /** The number of candidates that act before this node. */

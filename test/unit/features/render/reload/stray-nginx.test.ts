@@ -1,12 +1,19 @@
 import { expect, it, vi } from 'vitest';
 import { nginxMasters } from '../../../../../src/features/render/reload/stray-nginx.ts';
 import { StoppedUnits } from '../../../../../src/features/render/stopped-units.ts';
+import { RUNNING, type UnitState, type UnitWatch } from '../../../../../src/system/systemd/unit-watch.ts';
 import { commands, spec } from '../samples.ts';
 
 vi.mock('../../../../../src/features/render/reload/stray-nginx.ts', async (original) => ({
   ...(await original()),
   nginxMasters: vi.fn(),
 }));
+
+function watchOf(hasStopped: (unit: string) => boolean): Pick<UnitWatch, 'statesOf'> {
+  const stateOf = (unit: string): UnitState =>
+    hasStopped(unit) ? { ...RUNNING, activity: 'stopped' } : RUNNING;
+  return { statesOf: async (units) => new Map([...units].map((unit) => [unit, stateOf(unit)])) };
+}
 
 it.each([
   ['nginx', 'nginx', true],
@@ -24,7 +31,7 @@ it.each([
   let now = 0;
   const units = new StoppedUnits(
     { clock: { now: () => now }, specs: () => [renderer] },
-    async () => now === 0,
+    watchOf(() => now === 0),
   );
   await units.refresh();
   expect(units.strayProblem(renderer)?.text.includes('process 42') ?? false).toBe(isReported);
@@ -40,7 +47,7 @@ it('reports no process while another nginx unit of the command runs', async () =
   const renderer = spec('/srv/lb.conf', { commands: commands({ reload }) });
   const units = new StoppedUnits(
     { clock: { now: () => 0 }, specs: () => [renderer] },
-    async (unit) => unit === 'openresty',
+    watchOf((unit) => unit === 'openresty'),
   );
   await units.refresh();
   expect(units.strayProblem(renderer)).toBeUndefined();
