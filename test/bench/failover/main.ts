@@ -16,13 +16,16 @@ const IDLE_SECONDS = 60;
 
 const USAGE = `Usage: npm run bench -- failover [ROW...] [OPTION...]
 
-Rows: ${Object.keys(ROWS).join(', ')}. The default is every row except soak.
+Rows: ${Object.keys(ROWS).join(', ')}. The default is every row except soak, and except kill if the address never expires.
+Without options, the recipe has its defaults, in a cluster of three.
 
   --rounds N        repetitions of each row except soak (default 5)
-  --lease DURATION  the length of the lease (default 2s)
-  --no-voters       use a lease without voters
+  --pair            leave out the third member
+  --lease DURATION  set the recipe's lease
+  --voters          make all members voters
   --ipv6            use IPv6 for gossip and for the virtual IPs
   --seconds N       the duration of soak (default 1800)
+  --loss PERCENT    the packet loss during soak (default 10)
   --busy            keep every core busy during soak
   --keep            keep the logs, which is the default if a target is missed`;
 
@@ -30,8 +33,10 @@ const { values, positionals } = readArguments(
   USAGE,
   {
     rounds: { type: 'string', default: '5' },
-    lease: { type: 'string', default: '2s' },
-    'no-voters': { type: 'boolean', default: false },
+    pair: { type: 'boolean', default: false },
+    lease: { type: 'string' },
+    loss: { type: 'string', default: '10' },
+    voters: { type: 'boolean', default: false },
     ipv6: { type: 'boolean', default: false },
     seconds: { type: 'string', default: '1800' },
     busy: { type: 'boolean', default: false },
@@ -39,10 +44,16 @@ const { values, positionals } = readArguments(
   },
   true,
 );
-const names = positionals.length > 0 ? positionals : Object.keys(ROWS).filter((name) => name !== 'soak');
+const expires = values.voters || values.lease !== undefined;
+const isDefaultRow = (name: string): boolean => name !== 'soak' && (name !== 'kill' || expires);
+const names = positionals.length > 0 ? positionals : Object.keys(ROWS).filter(isDefaultRow);
 const rows = names.map((name) => ROWS[name] ?? exitWithUsage(USAGE, `Unknown row '${name}'`));
 const rounds = wholeNumber(USAGE, 'rounds', values.rounds, 1);
-const soak = { seconds: wholeNumber(USAGE, 'seconds', values.seconds, 1), isBusy: values.busy };
+const soak = {
+  seconds: wholeNumber(USAGE, 'seconds', values.seconds, 1),
+  lossPercent: wholeNumber(USAGE, 'loss', values.loss, 0),
+  isBusy: values.busy,
+};
 
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 
@@ -61,7 +72,7 @@ async function runRow(site: Site, row: Row): Promise<boolean> {
     await row.restore?.(site);
   }
   // Without voters, a partition gives two owners by design.
-  const hasTarget = !(row === ROWS['partition'] && values['no-voters']);
+  const hasTarget = row !== ROWS['partition'] || values.voters;
   const target = hasTarget ? row.target?.(median(keepalived)) : undefined;
   const isMet = target === undefined || Math.max(...reeve) <= target;
   const verdict = target === undefined ? '' : `${Math.round(target)}: ${isMet ? 'met' : 'MISSED'}`;
@@ -101,7 +112,8 @@ process.once('exit', (code) => {
 const site = new Site(net, folder, {
   family: values.ipv6 ? 6 : 4,
   lease: values.lease,
-  hasVoters: !values['no-voters'],
+  hasVoters: values.voters,
+  isPair: values.pair,
 });
 await site.start();
 await printIdleCost(site);

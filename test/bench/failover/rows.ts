@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { sleep } from '../fleet.ts';
-import { AGENTS, CLIENT, OWNER, type Site, STANDBY, type VirtualIp } from './site.ts';
+import { CLIENT, OWNER, type Site, STANDBY, type VirtualIp } from './site.ts';
 
 /** The scenarios of the failover benchmark. Each starts with both virtual IPs on `OWNER`. */
 
 export interface SoakOptions {
   readonly seconds: number;
+  readonly lossPercent: number;
   readonly isBusy: boolean;
 }
 
@@ -28,7 +29,6 @@ const MAX_HANDOVER_MS = 300;
 const PARTITION_MS = 8_000;
 /** Longer than the extended lease, so that an outage at the end of that lease is measured too. */
 const AFTER_RESTART_MS = 11_000;
-const LOSS_PERCENT = 5;
 
 const outage = ({ pinger }: VirtualIp, from: number): number => pinger.outageMs(from);
 const overlap = ({ monitor }: VirtualIp, from: number): number => monitor.overlapMs(from);
@@ -50,7 +50,7 @@ function restart(title: string, prepare: (site: Site, host: string) => void): Ro
   return {
     title,
     async run(site) {
-      for (const host of AGENTS) {
+      for (const host of site.agents) {
         prepare(site, host);
         await site.command(host, 'restart');
       }
@@ -63,10 +63,14 @@ function restart(title: string, prepare: (site: Site, host: string) => void): Ro
   };
 }
 
+/** The nftables rules that drop a share of a host's incoming packets at random. */
+export function lossRules(percent: number): string {
+  return `table inet loss { chain input { type filter hook input priority 0; iifname eth0 numgen random mod 100 < ${percent} drop; }; }`;
+}
+
 /** Drops packets between the agents at random, and optionally keeps every core busy. */
-async function soak({ net }: Site, { seconds, isBusy }: SoakOptions): Promise<void> {
-  const rules = `table inet loss { chain input { type filter hook input priority 0; iifname eth0 numgen random mod 100 < ${LOSS_PERCENT} drop; }; }`;
-  for (const host of AGENTS) net.shell(host, `echo '${rules}' | nft -f -`);
+async function soak({ net, agents }: Site, { seconds, lossPercent, isBusy }: SoakOptions): Promise<void> {
+  for (const host of agents) net.shell(host, `echo '${lossRules(lossPercent)}' | nft -f -`);
   // The loops run on a host of the network, so that they end with it even if the benchmark is interrupted.
   const [program = '', ...words] = [...net.enter(CLIENT), 'sh', '-c', 'while :; do :; done'];
   const loops = Array.from({ length: isBusy ? availableParallelism() : 0 }, () =>
@@ -74,7 +78,7 @@ async function soak({ net }: Site, { seconds, isBusy }: SoakOptions): Promise<vo
   );
   await sleep(seconds * 1_000);
   for (const loop of loops) loop.kill('SIGKILL');
-  for (const host of AGENTS) net.shell(host, 'nft delete table inet loss');
+  for (const host of agents) net.shell(host, 'nft delete table inet loss');
 }
 
 export const ROWS: Readonly<Record<string, Row>> = {
@@ -133,7 +137,7 @@ export const ROWS: Readonly<Record<string, Row>> = {
     isCompared: false,
   },
   soak: {
-    title: `Unwanted handovers and expired addresses at ${LOSS_PERCENT} % loss`,
+    title: 'Unwanted handovers and expired addresses under packet loss',
     run: soak,
     measure: ({ monitor }, from) => monitor.disruptions(from),
     isCompared: true,

@@ -17,7 +17,7 @@ import { type Lan, signalAll } from '../../support/host/lan.ts';
 import { BINARY, ENV, sleep, timeUntil, treeCpuSeconds } from '../fleet.ts';
 import { AddressMonitor, Pinger } from './observers.ts';
 
-/** Two load balancers that run both reeve and keepalived, a third host that only votes, and a client. */
+/** Two load balancers that run both reeve and keepalived, an optional third member, and a client. */
 
 export const [OWNER, STANDBY, VOTER, CLIENT] = ['lb1', 'lb2', 'db1', 'client'] as const;
 const BALANCERS = [OWNER, STANDBY] as const;
@@ -32,8 +32,10 @@ const SETTLE_MS = 3_000;
 
 export interface SiteOptions {
   readonly family: 4 | 6;
-  readonly lease: string;
+  /** The recipe's option. Undefined for its default. */
+  readonly lease: string | undefined;
   readonly hasVoters: boolean;
+  readonly isPair: boolean;
 }
 
 /** The virtual IP of either reeve or keepalived. */
@@ -45,6 +47,7 @@ export interface VirtualIp {
 
 export class Site {
   readonly net: Lan;
+  readonly agents: readonly string[];
   readonly reeve: VirtualIp;
   readonly keepalived: VirtualIp;
   readonly #folder: string;
@@ -53,6 +56,7 @@ export class Site {
 
   constructor(net: Lan, folder: string, options: SiteOptions) {
     this.net = net;
+    this.agents = options.isPair ? BALANCERS : AGENTS;
     this.#folder = folder;
     this.#options = options;
     const observe = (number: number): VirtualIp => {
@@ -67,10 +71,10 @@ export class Site {
     const { family, lease, hasVoters } = this.#options;
     const settings = [
       `address=${this.reeve.ip}/${family === 4 ? 32 : 128}`,
-      `lease=${lease}`,
-      `voters=${hasVoters ? AGENTS.join(',') : ''}`,
+      ...(lease === undefined ? [] : [`lease=${lease}`]),
+      ...(hasVoters ? [`voters=${this.agents.join(',')}`] : []),
     ].map((setting) => `-set=${setting}`);
-    for (const host of AGENTS) {
+    for (const host of this.agents) {
       this.install(host);
       mkdirSync(this.#path(host, 'conf'));
       if (host !== VOTER) {
@@ -103,7 +107,7 @@ export class Site {
       `-encrypt=${this.#key}`,
       `-config-dir=${this.#path(host, 'conf')}`,
       `-state-dir=${this.#path(host, 'state')}`,
-      ...AGENTS.filter((name) => name !== host).map((name) => `-retry-join=${address(name)}`),
+      ...this.agents.filter((name) => name !== host).map((name) => `-retry-join=${address(name)}`),
       '-retry-interval=1s',
     ]);
   }
@@ -169,7 +173,7 @@ export class Site {
   /** Waits for a complete cluster in which `OWNER` alone has both addresses. */
   async reset(): Promise<void> {
     const isComplete = async (): Promise<boolean> =>
-      (await this.command(OWNER, 'members')).match(/ alive/g)?.length === AGENTS.length;
+      (await this.command(OWNER, 'members')).match(/ alive/g)?.length === this.agents.length;
     await timeUntil('all agents are alive', isComplete, MAX_WAIT_MS);
     const { monitor } = this.reeve;
     await timeUntil('one host has the address', async () => monitor.holders.length === 1, MAX_WAIT_MS);

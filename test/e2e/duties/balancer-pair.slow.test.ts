@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { addRecipes, HAPROXY } from '../../support/lab/balancer-pair.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { installBuild } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
@@ -10,21 +11,13 @@ const MAX_FAILOVER_MS = 60_000;
 /** Longer than failure detection and the grace period together. */
 const WATCH_SECONDS = 25;
 
-/** Each HAProxy answers with the name of its host. The backend exists only for the recipe. */
-const HAPROXY = `
-cat >>/etc/haproxy/haproxy.cfg <<END
-frontend site
-  bind :80
-  http-request return content-type text/plain string $(hostname)
-backend app
-  server lb1 10.0.0.1:8080
-  server lb2 10.0.0.2:8080
-END
-systemctl enable haproxy; systemctl restart haproxy`;
+const RECIPES = addRecipes(VIRTUAL_IP);
+const DROP_IN = '/etc/systemd/system/haproxy.service.d/slow.conf';
 
-const RECIPES = `
-reeve recipe add haproxy -set backend=app -now
-reeve recipe add address -set address=${VIRTUAL_IP}/32 -set interface=eth0 -now`;
+/** Makes each start of HAProxy begin with a pause. */
+const delayStart = (seconds: number): string =>
+  `mkdir -p $(dirname ${DROP_IN}); printf '[Service]\\nExecStartPre=sleep ${seconds}\\n' >${DROP_IN}; systemctl daemon-reload`;
+const UNDO_DELAY = `rm ${DROP_IN}; systemctl daemon-reload; systemctl restart haproxy`;
 
 describe.runIf(canRunLab('a pair of load balancers'))(
   'a pair of load balancers',
@@ -88,9 +81,22 @@ describe.runIf(canRunLab('a pair of load balancers'))(
       await keepsAnswering(10);
     });
 
-    it('keeps the address during a restart of HAProxy', async () => {
-      await owner.succeedAsync('systemctl stop haproxy; sleep 2; systemctl start haproxy');
-      await keepsAnswering(10);
+    it('keeps the address during restarts, reloads and a crash of HAProxy', async () => {
+      await owner.succeedAsync(`for n in $(seq 10); do
+        systemctl reset-failed haproxy; systemctl restart haproxy; sleep 0.4; systemctl reload haproxy; sleep 0.3
+      done
+      systemctl kill --signal=KILL haproxy; sleep 2
+      ${delayStart(2)}; systemctl restart haproxy; sleep 2; ${UNDO_DELAY}`);
+      await keepsAnswering(5);
+    });
+
+    it('moves the address off an HAProxy that does not finish starting, and reports it', async () => {
+      owner.succeed(`${delayStart(80)}; systemctl restart --no-block haproxy`);
+      await movesToStandby();
+      expect(standby.run('reeve health').text).toMatch(/haproxy.* has not finished starting/);
+      await standby.succeedAsync(`systemctl stop haproxy; ${UNDO_DELAY}`);
+      await standby.until('the warning ends', () => !standby.run('reeve health').text.includes('haproxy'));
+      await untilStandbyIsReady();
     });
 
     it('moves the address when HAProxy stops on its owner', async () => {

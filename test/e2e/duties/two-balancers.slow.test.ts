@@ -1,22 +1,21 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { folderOfFile } from '../../support/folder.ts';
 import { blocksUnder } from '../../support/guides.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { installBuild } from '../../support/lab/install.ts';
+import { KEEPALIVED, startKeepalived } from '../../support/lab/keepalived.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import { Load } from '../../support/lab/load.ts';
 
 /** Follows the guide for two load balancers, while a client sends 100 requests per second to the virtual IP. */
 
-const GUIDE = 'docs/duties.md';
+const GUIDE = 'docs/virtual-ip.md';
 const [SETUP] = blocksUnder(GUIDE, '## Two load balancers', 'sh');
 const [DECLARE_JOB, REBOOT = ''] = blocksUnder(GUIDE, '### Patching', 'sh');
 const [REPLACE] = blocksUnder(GUIDE, '### Replacing a balancer', 'sh');
 const VIRTUAL_IP = '10.0.0.100';
-const KEEPALIVED = '/usr/sbin/keepalived';
 const MAX_RUN_MS = 300_000;
 /** A request that began this close to a move may have been open on the old owner. */
 const MAX_OPEN_MS = 1_500;
@@ -50,14 +49,6 @@ backend app
 ${webs.map(({ name, address }) => `  server ${name} ${address}:80 check`).join('\n')}
 END
 systemctl enable haproxy; systemctl restart haproxy`;
-
-function startKeepalived(host: Host): void {
-  const libraries = execFileSync('ldd', [KEEPALIVED], { encoding: 'utf8' }).match(/(?<==> )\S+/g) ?? [];
-  for (const path of [KEEPALIVED, ...libraries]) host.copy(realpathSync(path), '/opt');
-  host.succeed(`ldconfig -n /opt; rm /opt/libc.so.6
-    printf '%s\\n' 'vrrp_instance site {' 'interface eth0' 'virtual_router_id 1' 'virtual_ipaddress {' ${VIRTUAL_IP} } } >/opt/conf
-    systemd-run --unit=keepalived -E LD_LIBRARY_PATH=/opt /opt/keepalived -n -P -f /opt/conf`);
-}
 
 const hasKeepalived = existsSync(KEEPALIVED);
 if (!hasKeepalived) console.warn('Skipped: two load balancers, because keepalived is not installed');
@@ -106,7 +97,7 @@ describe.runIf(hasKeepalived && canRunLab('two load balancers'))(
         installBuild(host);
         host.succeed(webs.includes(host) ? APP : balancerFor(webs));
       }
-      startKeepalived(lb2);
+      startKeepalived(lb2, VIRTUAL_IP);
       [token] = /reeve1-[\w-]+/.exec(lb1.succeed('reeve init')) ?? [];
       await Promise.all([
         on([lb2], `sudo reeve join ${token}`),

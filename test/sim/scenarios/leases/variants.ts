@@ -18,7 +18,16 @@ export interface LeaseTrial {
 
 /** The cheap variant gets most of the seeds. */
 export function variantOf(seed: number): VariantName {
-  const costly = ['duty', 'planned', 'duty', 'disks', 'duty', 'upgrade', 'address', 'address-upgrade'] as const;
+  const costly = [
+    'duty',
+    'planned',
+    'duty',
+    'disks',
+    'duty',
+    'upgrade',
+    'address',
+    'address-upgrade',
+  ] as const;
   return costly[seed % 30] ?? 'proposer';
 }
 
