@@ -68,7 +68,7 @@ describe('the search of the site', () => {
 
   it.each([
     ['failure detection', 'operations'],
-    ['failover', 'duties'],
+    ['failover', 'virtual-ip'],
     ['leader election', 'duties'],
     ['split brain', 'duties'],
     ['health check', 'health'],

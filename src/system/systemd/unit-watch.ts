@@ -1,10 +1,9 @@
 import type { Millis } from '../../base/machine.ts';
-import type { Clock } from '../platform/clock.ts';
 import { hasStopped, isChanging, type UnitProperties } from './unit-state.ts';
 import { type UnitTraces, unitTraces } from './unit-traces.ts';
 
 /** A unit that has been starting or stopping for this long is no longer in an ordinary restart. */
-export const MAX_RESTART_MS: Millis = 5_000;
+const MAX_RESTART_MS: Millis = 5_000;
 /** How long an answer is reused. A slow stop leaves no trace in the unit's files until its main process exits. */
 const MAX_AGE_MS: Millis = 30_000;
 
@@ -22,6 +21,12 @@ export interface UnitOutage extends Pick<UnitState, 'mayBeRestarting'> {
 
 export const RUNNING: UnitState = { activity: 'running', mayBeRestarting: false };
 
+interface Clocks {
+  now(): Millis;
+  /** The host's monotonic time, which systemd's timestamps use. */
+  hostNow(): Millis;
+}
+
 interface Answer {
   readonly unit: UnitProperties;
   readonly at: Millis;
@@ -33,13 +38,13 @@ interface Answer {
 
 /** Follows the states of units, and asks systemd only when the files of a unit show a change. */
 export class UnitWatch {
-  readonly #clock: Pick<Clock, 'now' | 'hostNow'>;
+  readonly #clock: Clocks;
   readonly #query: (unit: string) => Promise<UnitProperties>;
   readonly #tracesOf: (unit: UnitProperties) => UnitTraces | undefined;
   readonly #answers = new Map<string, Answer>();
 
   constructor(
-    clock: Pick<Clock, 'now' | 'hostNow'>,
+    clock: Clocks,
     query: (unit: string) => Promise<UnitProperties>,
     tracesOf: (unit: UnitProperties) => UnitTraces | undefined = unitTraces,
   ) {
