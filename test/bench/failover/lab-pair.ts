@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { addRecipes, HAPROXY } from '../../support/lab/balancer-pair.ts';
+import { addRecipes, startHaproxy } from '../../support/lab/balancer-pair.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { installBuild, NPM_PACKAGE } from '../../support/lab/install.ts';
 import type { Shell } from '../../support/lab/shell.ts';
@@ -33,7 +33,7 @@ export class LabPair {
     for (const host of this.hosts) {
       installBuild(host);
       install(host, checkout);
-      host.succeed(HAPROXY);
+      host.succeed(startHaproxy(this.hosts));
     }
     await this.owner.succeedAsync('reeve init -tag role=web');
     await this.admit(this.standby, '-tag role=web');

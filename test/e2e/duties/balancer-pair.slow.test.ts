@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { addRecipes, HAPROXY } from '../../support/lab/balancer-pair.ts';
+import { addRecipes, startHaproxy } from '../../support/lab/balancer-pair.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { installBuild } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
@@ -55,7 +55,7 @@ describe.runIf(canRunLab('a pair of load balancers'))(
       ({ lb1: owner, lb2: standby } = lab.hosts);
       for (const host of [owner, standby]) {
         installBuild(host);
-        host.succeed(HAPROXY);
+        host.succeed(startHaproxy([owner, standby]));
       }
       owner.succeed('reeve init -tag role=web');
       await standby.succeedAsync(`reeve join -tag role=web ${owner.succeed('reeve token -q').trim()}`);

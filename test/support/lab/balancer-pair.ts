@@ -1,16 +1,19 @@
 // The setup of a load balancer with real HAProxy, and with the address recipe's default options.
 
+import type { Host } from './host.ts';
+
 /** Each HAProxy answers with the name of its host. The backend exists only for the recipe. */
-export const HAPROXY = `
+export function startHaproxy(servers: readonly Host[]): string {
+  return `
 cat >>/etc/haproxy/haproxy.cfg <<END
 frontend site
   bind :80
   http-request return content-type text/plain string $(hostname)
 backend app
-  server lb1 10.0.0.1:8080
-  server lb2 10.0.0.2:8080
+${servers.map(({ name, address }) => `  server ${name} ${address}:8080`).join('\n')}
 END
 systemctl enable haproxy; systemctl restart haproxy`;
+}
 
 export function addRecipes(ip: string): string {
   return `
