@@ -3,6 +3,7 @@ import type { Clock } from '../../system/platform/clock.ts';
 import type { LoopContext } from '../../view-policy/loop.ts';
 import type { AttemptRecorder } from './attempt-record.ts';
 import type { OwnWrites, SharedFiles } from './file/siblings.ts';
+import type { HostNames } from './host-names.ts';
 import type { RendererSpec } from './spec.ts';
 
 /** The agent services that renderers depend on. */
@@ -15,6 +16,7 @@ export interface RenderContext extends LoopContext {
   spare(name: string): string | undefined;
   /** Returns all configured renderers. Several renderers may share one file. */
   specs(): readonly RendererSpec[];
+  readonly hostNames?: HostNames;
   readonly ownWrites: OwnWrites;
   readonly sharedFiles: SharedFiles;
   readonly env: Readonly<Record<string, string>>;

@@ -1,7 +1,8 @@
 // HAProxy's service may load more files and variables than the recipe's `check` command does.
 
-import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { basename } from 'node:path';
+import { loadedFiles } from '../../features/render/adopted/haproxy-files.ts';
 import { refusal } from '../../features/render/adopted/section.ts';
 import { runCommand } from '../../features/render/file/command.ts';
 import { MAX_FILE_BYTES } from '../../features/render/file/target.ts';
@@ -43,24 +44,6 @@ export async function refuseFailingCheck(
     `'${argv.join(' ')}' fails, so reeve could not update the file`,
     `${checkAdvice(text)}. Otherwise correct the file, or use -force.\n${(stdout + stderr).trim()}`,
   );
-}
-
-/** The files that these arguments load with `-f`. */
-export function loadedFiles(argv: readonly string[], directory = '.'): readonly string[] {
-  return argv
-    .filter((_word, index) => argv[index - 1] === '-f')
-    .flatMap((word) => filesAt(resolve(directory, word)));
-}
-
-function filesAt(path: string): readonly string[] {
-  try {
-    return readdirSync(path)
-      .filter((name) => /^[^.].*\.cfg$/.test(name))
-      .sort()
-      .map((name) => join(path, name));
-  } catch {
-    return [path];
-  }
 }
 
 /** The files that the check, or a running HAProxy, loads together with the target. */

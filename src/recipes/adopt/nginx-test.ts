@@ -3,7 +3,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { refusal } from '../../features/render/adopted/section.ts';
+import { shellWord } from '../../base/text.ts';
+import { nginxUpstreams } from '../../features/render/adopted/nginx.ts';
+import { refusal, type Section, unquoted } from '../../features/render/adopted/section.ts';
 import { realTarget } from '../real-target.ts';
 import { readableText } from './haproxy-check.ts';
 import { type NginxFiles, nginxFiles, withOriginalPaths, writeCopies } from './nginx-files.ts';
@@ -13,6 +15,7 @@ export interface NginxChange {
   readonly target: string;
   /** The target's next content, or undefined if it is unknown. */
   readonly text: string | undefined;
+  readonly upstream?: string | undefined;
   readonly force: boolean;
 }
 
@@ -29,13 +32,45 @@ export async function testNginxChange(
 ): Promise<NginxVerdict> {
   if (change.text === undefined) return untested('the new file cannot be previewed');
   const target = realTarget(change.target);
+  const others: NginxFiles[] = [];
   for (const entry of processes) {
     const master = await nginxMaster(entry);
     if (master === undefined) continue;
     const files = nginxFiles(master.main, target, Buffer.from(change.text).toString('latin1'));
     if (files.paths.includes(target)) return await compare(master, files, { ...change, target });
+    others.push(files);
   }
-  return untested(`no running nginx that this user can inspect includes ${change.target}`);
+  refuseUnloaded(change, others);
+  const other =
+    change.upstream &&
+    pathOfUpstream(
+      change.upstream,
+      others.flatMap(({ paths }) => paths),
+    );
+  const hint = other ? `, and one has the upstream '${change.upstream}' in ${other}` : '';
+  return untested(`no running nginx that this user can inspect includes ${change.target}${hint}`);
+}
+
+/** Refuses a file that nginx would ignore in favour of an upstream with the same name. */
+function refuseUnloaded({ target, upstream, force }: NginxChange, running: readonly NginxFiles[]): void {
+  // Another nginx on this host may have an upstream of that name too.
+  const related = running.filter(({ directory }) => target.startsWith(`${directory}/`));
+  const other =
+    upstream &&
+    pathOfUpstream(
+      upstream,
+      related.flatMap(({ paths }) => paths),
+    );
+  if (!other || force) return;
+  throw refusal(
+    `the running nginx does not load ${target}, and has the upstream '${upstream}' in ${other}`,
+    `To adopt that upstream, use -target ${shellWord(other)}`,
+  );
+}
+
+function pathOfUpstream(name: string, paths: readonly string[]): string | undefined {
+  const isNamed = ({ words }: Section): boolean => unquoted(words[1]).toLowerCase() === name.toLowerCase();
+  return paths.find((path) => nginxUpstreams(readableText(path)).some(isNamed));
 }
 
 async function compare(
@@ -53,8 +88,10 @@ async function compare(
   if (force) return { master, warning: `${problem}.` };
   const name = /^duplicate upstream "([\w.:-]+)"/.exec(error)?.[1];
   if (name === undefined) throw refusal(problem, "Correct the recipe's options or that file");
-  const header = new RegExp(`^[^#\\n]*\\bupstream\\s+["']?${name}["'\\s{]`, 'im');
-  const other = files.paths.find((path) => path !== target && header.test(readableText(path)));
+  const other = pathOfUpstream(
+    name,
+    files.paths.filter((path) => path !== target),
+  );
   throw refusal(
     problem,
     `To adopt the existing upstream, use -target ${other ?? 'FILE'}. Otherwise choose another -set upstream=NAME`,

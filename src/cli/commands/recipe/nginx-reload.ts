@@ -1,6 +1,6 @@
 import { testNginxChange } from '../../../recipes/adopt/nginx-test.ts';
 import { type InstallRequest, planInstall } from '../../../recipes/install.ts';
-import { type Choice, installedPath } from '../../../recipes/options.ts';
+import { type Choice, installedPath, optionValues } from '../../../recipes/options.ts';
 import { processesHere } from '../../../system/programs/local-agents.ts';
 import type { CommandContext } from '../../command.ts';
 import { printable } from '../../style.ts';
@@ -17,7 +17,9 @@ export async function withNginxTest(
   const plan = planInstall(request);
   const { target } = plan;
   const text = await nextText(plan, adopted, context);
-  const { master, warning } = await testNginxChange({ target, text, force: flags.force }, processesHere());
+  const upstream = optionValues(request.recipe, choice).get('upstream');
+  const change = { target, text, upstream, force: flags.force };
+  const { master, warning } = await testNginxChange(change, processesHere());
   if (warning !== undefined) context.out.error(`Warning: ${printable(warning)}`);
   const script = installedPath(directory, name, 'nginx-check.sh');
   const earlier = known?.target === target ? known.choice.learned?.get('reload_wrapper') : undefined;

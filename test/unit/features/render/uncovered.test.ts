@@ -14,6 +14,7 @@ const SPEC = {
   target: '/lb.cfg',
   template: '/etc/reeve/web.liquid',
   block: {},
+  commands: {},
   vars: map({ backend: 'web' }),
   tagPatterns: map({ role: 'web' }),
   policy: { filter: viewFilter({ tags: map({ role: 'web' }), service: 'in' }) },
@@ -161,7 +162,9 @@ it.each([
   const spec = { ...SPEC, vars, target: files.path('lb.cfg') };
   put(spec.target, text);
   put(files.path('location.conf'), 'location /a { proxy_pass https://tls; }');
-  const [lb, web1, web2] = ['lb', 'web1', 'web2'].map((name, at) => host(name, at + 1, { role: 'web' }));
+  const [lb, web1, web2] = ['lb', 'web1', 'web2'].map((name, at) =>
+    host(name, at + 1, { role: 'web', maint: 'on' }),
+  );
   const members = [lb, web1, web2, host('db', 4)];
   const context = { self: () => lb, facts: () => ({ members }), specs: () => [spec] };
   const { refusal = '' } = await uncoveredFor(web1, spec, context);
@@ -181,7 +184,7 @@ it.each([
     put(spec.target, `upstream web {\n${inline}\ninclude m*.conf;\n${MARKERS}}\n`);
     put(files.path('more.conf'), included);
     put(files.path('nested.conf'), 'server web1:82;');
-    const web1 = host('web1', 2, { role: 'web' });
+    const web1 = host('web1', 2, { role: 'web', maint: 'on' });
     const context = { self: () => host('lb', 1), facts: () => ({ members: [web1] }), specs: () => [spec] };
     const { refusal = '' } = await uncoveredFor(web1, spec, context, ['fd00::2']);
     expect(/through (.*); on that member/.exec(refusal)?.[1]).toBe(found);
