@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { folderOfTest } from '../../support/folder.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../../support/interop.ts';
 import { programPath, skipWithout } from '../../support/machine.ts';
@@ -74,7 +74,9 @@ function change(servers: readonly string[], more?: string, reload = 'true', vari
   const mark = join(folder, 'reloaded');
   rmSync(mark, { force: true });
   const command = ['sh', '-c', `touch "$0"; ${reload}`, mark];
-  expect(spawnSync('sh', [SCRIPT, 'web', ...command], { env, encoding: 'utf8' })).toMatchObject({
+  expect(
+    spawnSync('sh', [SCRIPT, 'web', ...command], { env, encoding: 'utf8', timeout: 60_000 }),
+  ).toMatchObject({
     status: 0,
     stderr: '',
   });
@@ -243,6 +245,18 @@ withEachAwk('servers with checks', () => {
     age(8);
     expect([change([B]), healthOf('b')]).toEqual([false, 'up']);
     expect(Date.now() - began).toBeGreaterThan(1_000);
+  });
+
+  it('removes a server without waiting for one on probation if a third one is up', async () => {
+    await restart('', [A, B, C]);
+    change([A, C]);
+    change([A, B, C]);
+    // The wait would end only with the record's age, so a date that never advances makes it endless.
+    writeFileSync(join(folder, 'date'), `#!/bin/sh\necho ${Math.floor(Date.now() / 1_000)}\n`, {
+      mode: 0o755,
+    });
+    onTestFinished(() => rmSync(join(folder, 'date')));
+    expect([change([A, B]), healthOf('b')]).toEqual([false, 'stopping']);
   });
 
   it('does not use a returning server whose check has failed, even as the last one', async () => {
