@@ -2,6 +2,7 @@ import { MAINT_TAG } from '../api/service.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { nodeOf, type ViewEntry } from './entries.ts';
 import { isBlocking } from './guards.ts';
+import type { EndedHold, Keeping } from './kept-entries.ts';
 import type { ClusterFacts, SchedulerStatus } from './types.ts';
 import { select, type ViewFilter } from './view.ts';
 
@@ -12,6 +13,8 @@ export interface Balancer {
   readonly filter: ViewFilter;
   /** True for a renderer. A state handler's script may or may not react to maintenance mode. */
   readonly isRenderer?: boolean;
+  /** True for a handler with the key `balancer`. */
+  readonly isDeclared?: boolean;
   /**
    * Returns the reason why the member's current maintenance state has not been applied yet. The reason is a phrase that
    * is printed after `label`. Returns undefined if the state has been applied, or if the member is irrelevant to this
@@ -20,6 +23,10 @@ export interface Balancer {
   unapplied(member: MemberInfo): string | undefined;
   /** Whether the output has the member in service, or is about to. Undefined if the output is unknown. */
   lists?(node: string): boolean | undefined;
+  /** Whether a guard keeps a member, or its instances of a service, listed although they have entered maintenance. */
+  keeps?(node: string, service: string): Keeping;
+  /** The last hold that has ended with the removal of entries. */
+  readonly endedHold?: EndedHold | undefined;
 }
 
 export const isInMaintenance = ({ tags }: MemberInfo): boolean => (tags.get(MAINT_TAG) ?? '') !== '';
@@ -33,8 +40,8 @@ export function filtersMaintenance({ inService, tags }: ViewFilter): boolean {
  * True if the output probably directs requests, so that drains are refused while its agent is down. A list that keeps
  * failed members is for monitoring, and a script that receives all members usually keeps an inventory.
  */
-export function routesRequests({ filter, isRenderer = false }: Balancer): boolean {
-  if (filtersMaintenance(filter)) return true;
+export function routesRequests({ filter, isRenderer = false, isDeclared }: Balancer): boolean {
+  if (isDeclared || filtersMaintenance(filter)) return true;
   const selectsPool = filter.tags.size > 0 || filter.name !== undefined || filter.provides !== undefined;
   return !filter.statuses.has('failed') && (isRenderer || selectsPool);
 }

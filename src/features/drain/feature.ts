@@ -13,8 +13,9 @@ import { type Balancer, mayList } from '../../view-policy/balancer.ts';
 import { viewFilter } from '../../view-policy/view.ts';
 import { confirmReply, type LocalBalancers, surveyReply } from './answers.ts';
 import { Drainer, type DrainerParts } from './drainer.ts';
+import { EndedHolds, keptNotes, keptReply } from './holds.ts';
 import { knownBalancers } from './known-balancers.ts';
-import { awaitMaintenance } from './maint-wait.ts';
+import { awaitDuties, awaitMaintenance } from './maint-wait.ts';
 import { DRAIN_MESSAGES } from './messages.ts';
 import { drainForShutdown, returnAfterBoot, type ShutdownParts } from './shutdown.ts';
 
@@ -81,13 +82,19 @@ export function drainFeature(host: FeatureHost<DrainConfig>, sources: DrainSourc
   let announced: Promise<void> | undefined;
   const feature = {
     operations: {
-      'maint-wait': async ({ timeoutMs }) => {
+      'maint-wait': async ({ timeoutMs, duties }) => {
         const options = {
           timeoutMs: Math.min(timeoutMs || MAX_MAINT_WAIT_MS, MAX_MAINT_WAIT_MS),
           signal: stopped.signal,
         };
-        return { notes: await awaitMaintenance(parts, known.names(), options) };
+        const [notes] = await Promise.all([
+          awaitMaintenance(parts, known.names(), options),
+          duties && awaitDuties(parts, duties, options.timeoutMs),
+        ]);
+        return { notes };
       },
+      'maint-duties': () => ({ duties: [...sources.duties.held()] }),
+      'maint-kept': async (request) => ({ notes: await keptNotes(parts, known.names(), request) }),
       'maint-shutdown': async () => {
         const result = config().values.drain_on_shutdown
           ? await drainForShutdown(parts)
@@ -133,7 +140,10 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, network }: D
   };
   const requests = topics.requests(DRAIN_MESSAGES, 'ERR_JOB_MESSAGE');
   requests.serve('drain-survey', (from) => ({ ...surveyReply(local()), listsSender: lists(from) }));
+  requests.serve('drain-kept', (_from, { node, service }) => keptReply(balancers(), node, service));
+  const holds = new EndedHolds(host.clock);
   requests.serve('drain-confirm', async (from, { maint, addresses = [] }) => {
+    holds.asked(from, maint);
     const target = cluster.members().find(({ name }) => name === from);
     const refusal = target && maint !== '' ? await firstRefusal(balancers(), target) : undefined;
     if (refusal !== undefined) return { obstacle: refusal, isFinal: true, dnsTtlMs: local().dnsTtlMs ?? 0 };
@@ -149,7 +159,8 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, network }: D
     ]);
     if (maint !== '' && uncovered.refusal !== undefined)
       return { ...reply, obstacle: uncovered.refusal, isFinal: true };
-    const warning = [...new Set([first, ...uncovered.warnings])].filter(Boolean).join('; ');
+    const ended = maint === '' ? holds.returned(from, balancers()) : [];
+    const warning = [...new Set([first, ...ended, ...uncovered.warnings])].filter(Boolean).join('; ');
     const ports = balancers().flatMap((balancer) => balancer.fixedPort?.(target) ?? []);
     return { ...reply, ...(warning !== '' && { warning }), ...(ports.length > 0 && { ports }) };
   });

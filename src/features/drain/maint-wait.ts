@@ -9,6 +9,7 @@ import { isInMaintenance } from '../../view-policy/balancer.ts';
 import { isExcused, unexcusedAbsentees } from './absent-balancers.ts';
 import { collectConfirmations } from './confirmations.ts';
 import type { DrainerParts } from './drainer.ts';
+import { awaitHandovers, type ShutdownParts } from './shutdown.ts';
 import { stoppedMembers } from './survey.ts';
 
 /** A proxy's reload command may return shortly before the old process stops accepting connections. */
@@ -87,4 +88,21 @@ export async function awaitMaintenance(
     stopped.length > 0 &&
       `a load balancer whose agent is stopped may still list this host: ${listed(stopped)}`,
   ].filter((note) => note !== false);
+}
+
+/**
+ * Waits until this host owns no duty, and other members have acquired those that it had. Rejects with `ERR_DRAIN`.
+ * @param held the duties that this host had before its maintenance began
+ */
+export async function awaitDuties(
+  parts: Pick<ShutdownParts, 'clock' | 'duties' | 'signal'>,
+  held: readonly string[],
+  timeoutMs: Millis,
+): Promise<void> {
+  const pending = await awaitHandovers(parts, new Set([...held, ...parts.duties.held()]), timeoutMs);
+  if (pending === undefined) return;
+  throw new CodedError(
+    'ERR_DRAIN',
+    `the duties were not handed over within ${formatDuration(timeoutMs)} (waiting for ${pending}). This host stays in maintenance mode; see 'reeve duty list', and repeat the command or raise -timeout`,
+  );
 }

@@ -24,6 +24,14 @@ export const DRAIN_MESSAGES = {
       dnsTtlMs: s.duration,
     }),
   },
+  /**
+   * After `maint on`, asks which guards keep `node`, or only its `service`, listed. `isPending` means that the member has not
+   * seen the maintenance yet.
+   */
+  'drain-kept': {
+    request: s.object({ node: s.text, service: s.text }),
+    reply: s.object({ isPending: s.flag, kept: s.list(s.object({ label: s.text, guard: s.text })) }),
+  },
   /** A balancer notifies a member when it begins or ceases to select that member. Maintenance causes no notice. */
   'drain-listing': { request: s.object({ lists: s.flag }), reply: s.object({}) },
   /** A coordinator that misses a member asks a target for the balancers that have reported that they list it. */

@@ -141,12 +141,12 @@ async function awaitRemoval(
 }
 
 /** Resolves with what the handovers still wait for, if anything. */
-async function awaitHandovers(
-  { clock, duties, signal }: ShutdownParts,
+export async function awaitHandovers(
+  { clock, duties, signal }: Pick<ShutdownParts, 'clock' | 'duties' | 'signal'>,
   held: ReadonlySet<string>,
   timeoutMs: Millis,
 ): Promise<string | undefined> {
-  const settledAt = clock.now() + SUCCESSOR_GOSSIP_MS;
+  const settledAt = clock.now() + Math.min(SUCCESSOR_GOSSIP_MS, timeoutMs / 2);
   let obstacles: readonly string[] = ['the duties to move'];
   const read = async () => {
     obstacles = await duties.handovers(held, clock.now() >= settledAt);

@@ -17,6 +17,7 @@ export async function simulatedAgents(...configs: object[]) {
   expect(stage.violation).toBeUndefined();
   return {
     hosts: stage.hosts,
+    scripts: stage.scripts,
     runs,
     finish: <T>(work: Promise<T>) => runToEnd(stage.world, work),
     async pass(ms: number) {

@@ -46,6 +46,8 @@ const SERF = [
   'tags',
   'maint-set',
   'maint-own',
+  'maint-duties',
+  'maint-kept',
   'maint-wait',
   'service-register',
   'service-deregister',
