@@ -45,5 +45,8 @@ REEVE_TEST_REPORT="$work/user.json" check .ci/test-as-user --project={fast,mocki
 # A skipped run writes no report.
 [ ! -e "$work/user.json" ] || reports+=("$work/user.json")
 
+section 'Memory during ten busy minutes'
+check npm run --silent bench -- soak
+
 section 'Demo'
 check npm run --silent demo

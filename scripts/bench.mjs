@@ -12,6 +12,11 @@ const BENCHMARKS = {
     file: 'test/bench/memory.ts',
     needsBuild: true,
   },
+  soak: {
+    summary: "Growth of the single executable's memory during ten busy minutes among 100 members",
+    file: 'test/bench/soak/main.ts',
+    needsBuild: true,
+  },
   'change-cost': {
     summary: 'Cost of a membership change on a host with the hosts recipe, compared with Serf',
     file: 'test/bench/changes/cost.ts',

@@ -1,6 +1,6 @@
 import { ipText } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
-import { equalBytes } from '../../base/bytes.ts';
+import { copyBytes, equalBytes } from '../../base/bytes.ts';
 import type { SwimConfig } from '../config.ts';
 import type { MemberFacts } from '../delegate.ts';
 import type { Death, Unanswered } from '../findings.ts';
@@ -125,7 +125,7 @@ export function readAlive(body: Uint8Array, config: PortConfig): AliveClaim {
   // Do not cache a claim whose port was replaced by this node's port. All nodes in the process share the cache, so
   // another node would get the claim with this node's port instead of the other node's port.
   if (alive.port === facts.port && body.length <= MAX_DECODED_BYTES) {
-    decoded[place] = { body: Buffer.from(body), claim };
+    decoded[place] = { body: copyBytes(body), claim };
   }
   return claim;
 }

@@ -1,4 +1,5 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
+import { joinBytes } from '../../base/bytes.ts';
 import { codeOf } from '../errors.ts';
 import { sleep } from '../timers.ts';
 import { textOfFile } from './utf8.ts';
@@ -60,7 +61,7 @@ function* read(path: string, maxBytes: number, timeoutMs: number): Generator<voi
       }
       // The first read of a pipe may happen before the writer has opened the pipe.
       const mayContinue = count === undefined || (isPipe && size === 0);
-      if (!mayContinue || waitedMs >= timeoutMs) return Buffer.concat(chunks);
+      if (!mayContinue || waitedMs >= timeoutMs) return joinBytes(chunks);
       waitedMs += PIPE_POLL_MS;
       yield;
     }

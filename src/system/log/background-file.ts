@@ -1,3 +1,4 @@
+import { ownBuffer } from '../../base/bytes.ts';
 import { within } from '../timers.ts';
 
 /** Maximum bytes buffered for a slow or full disk. Further lines are dropped, so that logging cannot exhaust memory. */
@@ -22,7 +23,7 @@ export class BackgroundFile {
   line(text: string): boolean {
     const fits = this.#backlogBytes <= MAX_BACKLOG_BYTES;
     if (fits) {
-      const bytes = Buffer.from(`${text}\n`);
+      const bytes = ownBuffer(`${text}\n`);
       this.#queue.push(bytes);
       this.#backlogBytes += bytes.length;
     }

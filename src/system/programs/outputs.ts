@@ -2,6 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
+import { joinBytes } from '../../base/bytes.ts';
 
 /**
  * How long to keep reading a program's output after the program has exited. All output of the program itself arrives
@@ -79,7 +80,8 @@ export class OutputTail {
   /** Appends a copy of the bytes. */
   push(chunk: Uint8Array): void {
     const last = chunk.subarray(-this.#capacity);
-    this.#kept = Buffer.concat([this.#kept, last]).subarray(-this.#capacity);
+    const excess = Math.max(0, this.#kept.length + last.length - this.#capacity);
+    this.#kept = joinBytes([this.#kept.subarray(excess), last]);
     this.#total += chunk.length;
   }
 

@@ -18,6 +18,8 @@ export const OWN_BUILD = BINARY ?? AGENT;
 
 export interface Host extends Agent {
   readonly program: string;
+  /** The configuration directory. */
+  readonly folder: string;
   /** The content of a recipe's file. */
   read(recipe: string): string;
 }
@@ -78,7 +80,12 @@ export async function withHosts(
       const agent = startAgent(kind, name, ip, [...args, ...joins], [], {
         [kind]: program,
       });
-      hosts.push({ ...agent, program, read: (recipe) => readFileSync(join(folder, 'etc', recipe), 'utf8') });
+      hosts.push({
+        ...agent,
+        program,
+        folder,
+        read: (recipe) => readFileSync(join(folder, 'etc', recipe), 'utf8'),
+      });
       await timeUntil(
         `${name} joins`,
         async () => (await statuses(agent)).size === hosts.length,

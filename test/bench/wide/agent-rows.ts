@@ -12,7 +12,7 @@ import { JOB, QUERY } from './members.ts';
 /** The commands, routes and DNS queries of an agent. */
 
 const HTTP_PORT = 7470;
-const CONSUL_PORT = 8500;
+export const CONSUL_PORT = 8500;
 const DNS_PORT = 8600;
 const MAX_CALL_MS = 300_000;
 /** Longer than the agent caches the problems of other members. */
@@ -102,7 +102,7 @@ export function routeRow({ ip }: Host, path: string, port = HTTP_PORT): Row {
   return { title: `${port === CONSUL_PORT ? 'Consul ' : ''}GET ${path}`, calls: 30, call };
 }
 
-function dnsRow({ ip }: Host, name: string): Row {
+export function dnsRow({ ip }: Host, name: string): Row {
   const call = async (): Promise<void> => {
     const socket = createSocket('udp4');
     socket.send(dnsQuery(name), DNS_PORT, ip);

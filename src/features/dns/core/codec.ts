@@ -3,7 +3,7 @@
 
 import { ipBytes, ipText, isMappedV4 } from '../../../base/address.ts';
 import { assert } from '../../../base/assert.ts';
-import { bytesOfText, textOfBytes } from '../../../base/bytes.ts';
+import { bytesOfText, joinBytes, textOfBytes } from '../../../base/bytes.ts';
 import { fail, MAX_LABEL_BYTES, MAX_NAME_BYTES, Reader } from './reader.ts';
 
 export const DnsType = {
@@ -113,7 +113,7 @@ export function encodeDns(message: DnsMessage): Uint8Array {
 /** Encodes the part of a record that follows its owner name: type, class, TTL, data length and data. */
 export function encodeRecord(record: RecordData, ttlSeconds: number): Uint8Array {
   const [type, data] = recordData(record);
-  return Buffer.concat([uint16(type), uint16(CLASS_IN), uint32(ttlSeconds), uint16(data.length), data]);
+  return joinBytes([uint16(type), uint16(CLASS_IN), uint32(ttlSeconds), uint16(data.length), data]);
 }
 
 function recordData(record: RecordData): readonly [type: number, data: Uint8Array] {
@@ -149,7 +149,7 @@ export function encodeName(name: string): Uint8Array {
     nameSize(name) <= MAX_NAME_BYTES && !labels.includes(''),
     'a DNS name must have no empty label and must not exceed the size limit',
   );
-  return Buffer.concat([...labels.map((label) => counted(label, MAX_LABEL_BYTES)), Uint8Array.of(0)]);
+  return joinBytes([...labels.map((label) => counted(label, MAX_LABEL_BYTES)), Uint8Array.of(0)]);
 }
 
 export function nameSize(name: string): number {

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { joinBytes } from '../../../base/bytes.ts';
 import type { Counters } from '../../../base/counters.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { LimitedClient } from '../../../system/clients/connection-limit.ts';
@@ -34,7 +35,7 @@ export class TcpConnection implements LimitedClient {
     this.idleSince = options.clock.now();
     this.#cancelIdleTimer = this.#startIdleTimer();
     socket.on('data', (chunk: Buffer) => {
-      this.#input = Buffer.concat([this.#input, chunk]);
+      this.#input = joinBytes([this.#input, chunk]);
       this.#next();
     });
     socket.on('end', () => this.#next());

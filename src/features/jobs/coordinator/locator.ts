@@ -1,4 +1,5 @@
 import { JOBS_TAG, MAX_JOB_TARGETS, RUN_ID, type TargetRecord } from '../../../api/jobs.ts';
+import { ownBuffer } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import { keepNewest } from '../../../base/newest.ts';
@@ -111,7 +112,7 @@ export class Locator {
   async input({ run, term, states }: Findings): Promise<Buffer | undefined> {
     const { id } = run.plan.request;
     const verified = (base64: string | undefined): Buffer | undefined => {
-      const input = Buffer.from(base64 ?? '', 'base64');
+      const input = ownBuffer(base64 ?? '', 'base64');
       return isInputOf(run, input) ? input : undefined;
     };
     const holders = [...states].filter(([, state]) => state.term !== undefined).map(([name]) => name);

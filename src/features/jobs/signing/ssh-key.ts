@@ -1,6 +1,7 @@
 // SSH public keys, and the length-prefixed strings of SSH's binary formats (RFC 4251, section 5).
 
 import { createHash } from 'node:crypto';
+import { ownBuffer } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
 
 export const ED25519 = 'ssh-ed25519';
@@ -65,7 +66,7 @@ export function decodePublicKey(blob: Buffer): PublicKey {
 
 /** The 32 bytes of an Ed25519 key, without SSH's framing. */
 export function rawEd25519Key({ blob }: PublicKey): Buffer {
-  return blob.subarray(-ED25519_KEY_BYTES);
+  return ownBuffer(blob.subarray(-ED25519_KEY_BYTES));
 }
 
 /** The fingerprint that `ssh-keygen -l` and `ssh-add -l` print. */

@@ -1,4 +1,5 @@
 import { MAX_JOB_OUTPUT_BYTES } from '../../../api/jobs.ts';
+import { joinBytes, ownBuffer } from '../../../base/bytes.ts';
 import type { ScriptOutput } from '../core/target/parts.ts';
 
 /**
@@ -26,11 +27,11 @@ export class JobOutput {
   /** Returns a copy of the output. If the output exceeds the limit, a marker line replaces the middle of the output. */
   snapshot(): ScriptOutput {
     const kept = this.#buffer.subarray(0, this.#length);
-    if (this.#total <= MAX_JOB_OUTPUT_BYTES) return { output: Buffer.from(kept), cutBytes: 0 };
+    if (this.#total <= MAX_JOB_OUTPUT_BYTES) return { output: ownBuffer(kept), cutBytes: 0 };
     const head = kept.subarray(0, HEAD_BYTES);
     const tail = kept.subarray(HEAD_BYTES).subarray(-(MAX_JOB_OUTPUT_BYTES - HEAD_BYTES - CUT_MARKER.length));
     return {
-      output: Buffer.concat([head, CUT_MARKER, tail]),
+      output: joinBytes([head, CUT_MARKER, tail]),
       cutBytes: this.#total - head.length - tail.length,
     };
   }
@@ -41,8 +42,11 @@ export class JobOutput {
       this.#length = HEAD_BYTES + MAX_JOB_OUTPUT_BYTES;
     }
     const needed = this.#length + bytes.length;
-    if (needed > this.#buffer.length)
-      this.#buffer = Buffer.concat([this.#buffer], Math.min(2 * needed, 2 * MAX_JOB_OUTPUT_BYTES));
+    if (needed > this.#buffer.length) {
+      const grown = Buffer.alloc(Math.min(2 * needed, 2 * MAX_JOB_OUTPUT_BYTES));
+      grown.set(this.#buffer);
+      this.#buffer = grown;
+    }
     this.#buffer.set(bytes, this.#length);
     this.#length = needed;
     this.#total += bytes.length;

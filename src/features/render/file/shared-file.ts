@@ -1,3 +1,4 @@
+import { ownBuffer } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
 import type { Millis } from '../../../base/machine.ts';
 import type { Steps } from '../../../system/time-slices.ts';
@@ -86,7 +87,7 @@ function* restore(file: Restoration, sibling: SharedBlock): Steps<Restoration> {
     const bytes =
       verified === undefined || isOutdated
         ? (yield* composeInSteps({ ...input, present: file.bytes })).bytes
-        : Buffer.from(joinBlock(split, verified, block), 'latin1');
+        : ownBuffer(joinBlock(split, verified, block), 'latin1');
     return file.bytes?.equals(bytes) === true ? file : { bytes, blocks: [...file.blocks, sibling] };
   } catch (error) {
     // The sibling's own render reports the error.

@@ -1,6 +1,7 @@
 // Handles `job-store` and `job-abort`. The handler of `job-start` also uses the helper functions in this file.
 
 import { RUN_ID } from '../../../../api/jobs.ts';
+import { ownBuffer } from '../../../../base/bytes.ts';
 import { CodedError } from '../../../../base/errors.ts';
 import type { Millis } from '../../../../base/machine.ts';
 import {
@@ -85,7 +86,7 @@ export function inputFiles(stored: StoredRun, input: Uint8Array | undefined): Ru
 /**
  * Decodes input from a request. A strict decoder is not needed, because the result is compared with the input's digest.
  */
-export const decodeInput = (base64: string): Uint8Array => Buffer.from(base64, 'base64');
+export const decodeInput = (base64: string): Uint8Array => ownBuffer(base64, 'base64');
 
 export function storeRun(
   now: Millis,
