@@ -100,16 +100,18 @@ interface Decoded {
  */
 const decoded = new Array<Decoded | undefined>(4_096).fill(undefined);
 /**
- * Only this many bytes at the start of a message are hashed. These bytes contain the address and the incarnation, which
- * are the fields that vary most.
+ * Only this many bytes at each end of a message are hashed. They contain the address and the port, but neither the
+ * incarnation nor the tags. A member's claim therefore replaces its earlier one, instead of filling another slot.
  */
-const HASHED_BYTES = 32;
+const HASHED_BYTES = 23;
 const MAX_DECODED_BYTES = 1_024;
 
 function slotOf(body: Uint8Array): number {
-  const end = Math.min(HASHED_BYTES, body.length);
-  let hash = body.length;
-  for (let i = 0; i < end; i += 1) hash = (Math.imul(hash, 31) + (body[i] as number)) | 0;
+  const count = Math.min(HASHED_BYTES, body.length);
+  const tail = body.length - count;
+  let hash = 0;
+  for (let i = 0; i < count; i += 1) hash = (Math.imul(hash, 257) + (body[i] as number)) | 0;
+  for (let i = 0; i < count; i += 1) hash = (Math.imul(hash, 257) + (body[tail + i] as number)) | 0;
   return (hash ^ (hash >>> 15)) & (decoded.length - 1);
 }
 

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RpcClient } from '../../../src/servers/rpc/client/client.ts';
+import { allowLateGossip } from '../../../src/servers/rpc/client/late-gossip.ts';
 import type { Host } from '../changes/hosts.ts';
 import { type Crowd, crowdName } from '../fake-members.ts';
 import { CONSUL_PORT, dnsRow, routeRow, runCommand } from '../wide/agent-rows.ts';
@@ -25,7 +26,7 @@ export function activitiesOf(host: Host, crowd: Crowd, client: RpcClient): reado
     crowd.setLoad(host.ip, MEMBERS + serial, 1);
     if (serial === 1) return;
     crowd.fail(host.ip, MEMBERS + serial - 1);
-    await client.forceLeave(crowdName(MEMBERS + serial - 1), true);
+    await allowLateGossip(client.forceLeave(crowdName(MEMBERS + serial - 1), true), () => {});
   };
   const query = async (): Promise<void> => {
     const filterTags = new Map([['role', 'web']]);

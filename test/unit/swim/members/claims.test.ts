@@ -16,6 +16,13 @@ describe('an alive message', () => {
     expect(readAlive(bodyOf('again'), CONFIG)).toBe(readAlive(bodyOf('again'), CONFIG));
   });
 
+  it("replaces the member's earlier message in the cache, but not that of a member at another port", () => {
+    const [first, neighbour] = [7946, 7947].map((port) => readAlive(bodyOf('changing', 1, port), CONFIG));
+    readAlive(bodyOf('changing', 300), CONFIG);
+    expect(readAlive(bodyOf('changing', 1, 7947), CONFIG)).toBe(neighbour);
+    expect(readAlive(bodyOf('changing'), CONFIG)).not.toBe(first);
+  });
+
   it('that differs in any byte from an earlier message is decoded again', () => {
     const first = bodyOf('node-1.example');
     readAlive(first, CONFIG);
@@ -79,4 +86,16 @@ it('evicts cached facts if peers keep sending new names', () => {
   expect(factsOf(alive, 'first', CONFIG)).toBe(first);
   for (let i = 0; i < 100_000; i += 1) factsOf(alive, `n${i}`, CONFIG);
   expect(factsOf(alive, 'first', CONFIG)).not.toBe(first);
+});
+
+it("the cache of alive messages takes nothing from Buffer's pool, whose slabs it would keep alive", () => {
+  const body = bodyOf('unpooled');
+  // The two probes are neighbours in one slab, unless something has been allocated between them.
+  const gapAround = (work: () => void): number => {
+    const before = Buffer.allocUnsafe(8);
+    work();
+    const after = Buffer.allocUnsafe(8);
+    return after.buffer === before.buffer ? after.byteOffset - before.byteOffset : gapAround(() => {});
+  };
+  expect(gapAround(() => readAlive(body, CONFIG))).toBe(gapAround(() => {}));
 });
