@@ -31,7 +31,15 @@ export function memberFile(
   warn: (text: string) => void,
 ): RecordStore<SavedMember> {
   const what = 'record of the members that handlers list';
-  return new RecordFile({ path, what, isRecord: s.guard(SAVED_MEMBER), isDurable: true, stores, warn });
+  return new RecordFile({
+    path,
+    what,
+    isRecord: s.guard(SAVED_MEMBER),
+    isDurable: true,
+    isEssential: true,
+    stores,
+    warn,
+  });
 }
 
 export interface Boot {

@@ -5,7 +5,13 @@ import { bytesOfText, NO_BYTES, textOfBytes } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import { jsonIn } from '../../base/text.ts';
 import { tryOr } from '../../base/try-or.ts';
-import { STATE_VERSION, versionedLine, versionOf, withoutVersion } from '../files/state-file.ts';
+import {
+  MAX_STATE_FILE_BYTES,
+  STATE_VERSION,
+  versionedLine,
+  versionOf,
+  withoutVersion,
+} from '../files/state-file.ts';
 import type { Disk } from './disk.ts';
 import type { Unsaved, WriteReport, Writer } from './writer.ts';
 
@@ -44,8 +50,8 @@ interface PendingFile {
 export class StateFiles {
   readonly #parts: FilesParts;
   readonly #pending = new Map<string, PendingFile>();
-  /** The files that a newer release wrote, by path. */
-  readonly #newer = new Map<string, { problem: HealthProblem; isStillNewer: () => boolean }>();
+  /** The files that the agent cannot use in full, by path. */
+  readonly #reported = new Map<string, { problem: HealthProblem; persists: () => boolean }>();
 
   /** @param inherited the result of `restartState` in the previous process */
   constructor(parts: FilesParts, inherited: unknown) {
@@ -77,17 +83,22 @@ export class StateFiles {
 
   /** Warns once about a file that a newer release wrote. `health` reports the file while `isStillNewer` is true. */
   reportNewer(path: string, version: number, isStillNewer: () => boolean): void {
-    if (this.#newer.has(path)) return;
+    if (this.#reported.has(path)) return;
     const text = `state file '${path}' has format version ${version}, but this release supports only version ${STATE_VERSION}; the agent leaves the file untouched and does not keep this state across restarts`;
     const next =
       'install the newer release that wrote the file, or move the file away and restart the agent to discard the saved state';
     this.#parts.warn(`The ${text}. To fix this, ${next}`);
-    this.#newer.set(path, { problem: { what: 'state', severity: 'warning', text, next }, isStillNewer });
+    this.report(path, { text, next }, isStillNewer);
   }
 
-  newerProblems(): Map<string, HealthProblem> {
-    for (const [path, { isStillNewer }] of this.#newer) if (!isStillNewer()) this.#newer.delete(path);
-    return new Map([...this.#newer].map(([path, { problem }]) => [path, problem]));
+  /** Makes `health` warn about a file while `persists` is true. */
+  report(path: string, advice: { text: string; next: string }, persists: () => boolean): void {
+    this.#reported.set(path, { problem: { what: 'state', severity: 'warning', ...advice }, persists });
+  }
+
+  problems(): Map<string, HealthProblem> {
+    for (const [path, { persists }] of this.#reported) if (!persists()) this.#reported.delete(path);
+    return new Map([...this.#reported].map(([path, { problem }]) => [path, problem]));
   }
 
   /** Returns the sorted names of the entries in a directory. Throws if the directory cannot be read. */
@@ -186,5 +197,9 @@ export async function writeUnlessNewer(
   isReserved = false,
 ): Promise<void> {
   if (isNewer(disk, name)) throw new Error(NEWER);
+  if (bytes !== undefined && bytes.length > MAX_STATE_FILE_BYTES)
+    throw new Error(
+      `it would exceed ${MAX_STATE_FILE_BYTES >> 20} MiB, and the next start could not read it`,
+    );
   await (bytes === undefined ? disk.remove(name) : disk.write(name, bytes, signal, isReserved));
 }

@@ -11,8 +11,9 @@ import {
   versionOf,
   withoutVersion,
 } from '../files/state-file.ts';
-import { mapSteps, runInSlices } from '../time-slices.ts';
+import { runInSlices, type Steps } from '../time-slices.ts';
 import { repeat } from '../timers.ts';
+import { reportDamage } from './damaged-file.ts';
 import type { Stores } from './stores.ts';
 import type { Unsaved, Writer } from './writer.ts';
 
@@ -21,8 +22,15 @@ import type { Unsaved, Writer } from './writer.ts';
  * had after the last rewrite.
  */
 const MIN_SLACK_BYTES = 1 << 20;
-/** Maximum data queued for a slow disk. Further lines are dropped, and the file is rewritten when the disk recovers. */
+/** The most that a rewrite keeps. The rest of `MAX_STATE_FILE_BYTES` is for appended lines, so that rewrites stay rare. */
+export const MAX_KEPT_BYTES = 0.75 * MAX_STATE_FILE_BYTES;
+/**
+ * Maximum data queued for a slow disk, unless a rewrite would write more. Further lines are dropped, and the file is
+ * rewritten when the disk recovers.
+ */
 const MAX_PENDING_BYTES = 4 << 20;
+/** The start of every line. */
+const LINE_START = '{"version":';
 /** How often an idle file is checked for changes by other programs, such as logrotate. */
 const POLL_MS = 2_000;
 /** Only the agent's user may read the file, because records can contain the output of handlers. */
@@ -31,7 +39,8 @@ const FILE_MODE = 0o600;
 export interface RecordStore<T> {
   /**
    * The stored records, oldest first. Never throws.
-   * @param all returns every record that is to be kept, whenever the file must be rewritten
+   * @param all returns every record that is to be kept, whenever the file must be rewritten. Beyond `MAX_KEPT_BYTES`, the
+   *   records with the lowest IDs are left out.
    */
   load(all: () => readonly T[]): readonly T[];
   /** Adds a record, or replaces the record that has the same id. Resolves at once while the disk is failing. */
@@ -50,6 +59,8 @@ export interface RecordFileOptions<T> {
   readonly isRecord: (json: unknown) => json is T;
   /** True if each appended record must survive a power loss. */
   readonly isDurable?: boolean;
+  /** True if handlers depend on the records, so that `health` must report their loss. */
+  readonly isEssential?: boolean;
   /** True if the records that the file has at the start must be ignored. */
   readonly startsEmpty?: boolean;
   readonly stores: RecordStores;
@@ -99,6 +110,8 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   #isStale = false;
   #isNewer = false;
   #isFailing = false;
+  /** True if the last rewrite has left out records. */
+  #isCut = false;
 
   constructor(options: RecordFileOptions<T>) {
     const { path, what, stores } = options;
@@ -123,7 +136,8 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   save(record: T): Promise<unknown> {
     if (this.#closed.signal.aborted) return Promise.resolve();
     const line = versionedLine(record);
-    if (this.#pending.length + line.length > MAX_PENDING_BYTES) this.#isStale = true;
+    const maxPending = Math.max(MAX_PENDING_BYTES, this.#keptBytes);
+    if (this.#pending.length + line.length > maxPending) this.#isStale = true;
     else this.#pending += line;
     return this.#writeSoon();
   }
@@ -162,10 +176,13 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   #read(): readonly T[] {
     const { path, what, isRecord, warn } = this.#options;
     this.#known = identityOf(path);
-    const { text, values } = this.#readLines((why) => {
-      warn(`The ${what} cannot be read, so it starts empty: ${why}`);
+    const { text, values, error } = this.#readLines();
+    if (error !== undefined) {
+      warn(`The ${what} cannot be read, so it starts empty: ${error}`);
       this.#isStale = true;
-    });
+      this.#reportDamage(`could not be read (${error})`);
+      return [];
+    }
     if (this.#isNewer) return [];
     if (this.#options.startsEmpty) {
       this.#isStale ||= text !== '';
@@ -176,11 +193,18 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     if (lost > 0) warn(`The ${what} '${path}' has ${lost} invalid lines, which are skipped`);
     // If the file's last line has no newline, the next line must not be appended directly to that line.
     this.#isStale ||= lost > 0 || (text !== '' && !text.endsWith('\n'));
+    this.#reportDamage(lost > Number(endsInTornLine(text)) ? 'was damaged' : undefined);
     return records;
   }
 
+  #reportDamage(why: string | undefined): void {
+    const { path, what, stores, isEssential } = this.#options;
+    // Without the rewrite, the next start would report the same damage again.
+    if (isEssential && reportDamage(stores.files, path, what, why)) void this.#queue();
+  }
+
   /** Also checks the format version. If the file is unreadable, the result of the previous check stays. */
-  #readLines(onError?: (why: string) => void): { text: string; values: readonly unknown[] } {
+  #readLines(): { text: string; values: readonly unknown[]; error?: string } {
     const { path, stores } = this.#options;
     try {
       const text = readFile(path, MAX_STATE_FILE_BYTES)?.bytes.toString('utf8') ?? '';
@@ -190,8 +214,7 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
       if (this.#isNewer) stores.files.reportNewer(path, version, () => this.#isNewer && existsSync(path));
       return { text, values };
     } catch (error) {
-      onError?.(messageOf(error));
-      return { text: '', values: [] };
+      return { text: '', values: [], error: messageOf(error) };
     }
   }
 
@@ -250,7 +273,9 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   async #rewrite(signal: AbortSignal): Promise<void> {
     const { path } = this.#options;
     this.#isStale = false;
-    const lines = await runInSlices(mapSteps(this.#all(), versionedLine));
+    const records = this.#all();
+    const lines = await runInSlices(newestLines(records));
+    this.#reportCut(lines.length < records.length);
     const bytes = Buffer.from(lines.join(''));
     await this.#closeFile();
     await makePrivateDirectory(dirname(path));
@@ -259,11 +284,47 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     this.#keptBytes = bytes.length;
   }
 
+  #reportCut(isCut: boolean): void {
+    const { path, what, stores, warn, isEssential } = this.#options;
+    const isNew = isCut && !this.#isCut;
+    this.#isCut = isCut;
+    if (!isNew) return;
+    const text = `${what} in '${path}' exceeds ${MAX_KEPT_BYTES >> 20} MiB, so the next start will lack its oldest entries`;
+    warn(`The ${text}`);
+    if (isEssential)
+      stores.files.report(
+        `${path} size`,
+        { text: `the ${text}`, next: 'configure fewer handlers' },
+        () => this.#isCut,
+      );
+  }
+
   async #closeFile(): Promise<void> {
     const file = this.#file;
     this.#file = undefined;
     await file?.close().catch(() => undefined);
   }
+}
+
+/** Returns the lines of the newest records that fit in a rewritten file, oldest first. */
+function* newestLines(records: readonly { readonly id: number }[]): Steps<string[]> {
+  const lines: string[] = [];
+  let bytes = 0;
+  for (const record of records.toSorted((a, b) => b.id - a.id)) {
+    const line = versionedLine(record);
+    bytes += Buffer.byteLength(line);
+    if (bytes > MAX_KEPT_BYTES) break;
+    lines.push(line);
+    yield;
+  }
+  return lines.reverse();
+}
+
+/** True if the last line is an append that a power loss has interrupted. Its unwritten part may read as zeros. */
+function endsInTornLine(text: string): boolean {
+  const last = text.slice(text.lastIndexOf('\n') + 1);
+  const [start = ''] = last.slice(0, LINE_START.length).split('\0');
+  return last !== '' && LINE_START.startsWith(start) && jsonIn(last) === undefined;
 }
 
 function identityOf(path: string): Identity {

@@ -139,11 +139,11 @@ export class Stores {
   }
 
   /**
-   * Reports the files of newer releases, and one file for each subject that cannot be saved. If no write has failed,
+   * Reports damaged files and those of newer releases, and one file for each subject that cannot be saved. If no write has failed,
    * reports a full or read-only disk instead.
    */
   problems(): readonly HealthProblem[] {
-    const problems = this.files.newerProblems();
+    const problems = this.files.problems();
     for (const { problem, path, subject } of this.#pending)
       if (problem !== undefined && !problems.has(path)) problems.set(subject, problem);
     const { disk } = this.#parts;

@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RecordFile } from '../../../../src/system/platform/record-file.ts';
@@ -12,17 +12,17 @@ interface Item {
   readonly id: number;
 }
 
-function open(path: string, inherited?: RestartState, startsEmpty = false) {
+function open(path: string, inherited?: RestartState, options = {}) {
   const warnings: string[] = [];
   const warn = (text: string): void => void warnings.push(text);
   const stores = realStores(warn, inherited);
   const isRecord = (json: unknown): json is Item => typeof json === 'object';
-  const file = new RecordFile({ path, what: 'history', isRecord, stores, warn, startsEmpty });
+  const file = new RecordFile({ path, what: 'history', isRecord, stores, warn, ...options });
   const items: Item[] = [];
   items.push(...file.load(() => [...items]));
-  const add = (id: number) => {
-    items.push({ id });
-    return file.save({ id });
+  const add = (id: number, fields = {}) => {
+    items.push({ id, ...fields });
+    return file.save({ id, ...fields });
   };
   return { file, stores, items, add, warnings };
 }
@@ -44,7 +44,7 @@ describe('a file of records', () => {
   it('drops the records that it was told not to load', async () => {
     const path = newPath();
     writeFileSync(path, '{"id":1}\n');
-    const { file, add } = open(path, undefined, true);
+    const { file, add } = open(path, undefined, { startsEmpty: true });
     await add(2);
     await file.close();
     expect(idsIn(path)).toEqual([2]);
@@ -101,6 +101,60 @@ describe('a file of records', () => {
     await closed;
     expect(idsIn(path)).toEqual([1, 2]);
   });
+});
+
+describe('a file whose records exceed its limit', () => {
+  it('keeps the newest records readable, and appends the next one', async () => {
+    const path = newPath();
+    const { file, stores, add, items } = open(path, undefined, { isEssential: true });
+    const text = 'x'.repeat(1 << 20);
+    await Promise.all(Array.from({ length: 70 }, (_, id) => add(id, { text })));
+    const { ino } = statSync(path);
+    await add(70, { text });
+    expect(statSync(path).ino).toBe(ino);
+    expect(stores.problems()).toMatchObject([{ text: expect.stringContaining('exceeds 48 MiB') }]);
+    const next = open(path);
+    await next.file.close();
+    expect(next.items.map(({ id }) => id)).toEqual(Array.from({ length: 48 }, (_, at) => 23 + at));
+    items.length = 0;
+    await file.rewrite();
+    expect(stores.problems()).toEqual([]);
+    await file.close();
+  });
+});
+
+describe('an essential file of records', () => {
+  async function problemsAtStart(path: string) {
+    const { file, stores } = open(path, undefined, { isEssential: true });
+    await file.close();
+    return () => stores.problems().map(({ text }) => text);
+  }
+
+  it.each<[string, (path: string) => void]>([
+    ['was damaged', (path) => writeFileSync(path, 'garbage\n{"id":1}\n')],
+    ['was damaged', (path) => writeFileSync(path, 'garbage')],
+    ['could not be read', (path) => truncateSync(path, 65 << 20)],
+  ])('that %s is reported through restarts, until its copy is deleted', async (why, damage) => {
+    const path = newPath();
+    writeFileSync(path, '');
+    damage(path);
+    const { size } = statSync(path);
+    expect((await problemsAtStart(path))()).toEqual([expect.stringContaining(why)]);
+    const problems = await problemsAtStart(path);
+    expect(problems()).toEqual([expect.stringContaining('at an earlier start')]);
+    expect(statSync(`${path}.damaged`).size).toBe(size);
+    rmSync(`${path}.damaged`);
+    expect([problems(), (await problemsAtStart(path))()]).toEqual([[], []]);
+  });
+
+  it.each(['{"ver', '{"version":1,"id', '\0\0\0'])(
+    'is not reported if a power loss has left %j',
+    async (torn) => {
+      const path = newPath();
+      writeFileSync(path, `{"id":1}\n${torn}`);
+      expect((await problemsAtStart(path))()).toEqual([]);
+    },
+  );
 });
 
 describe.each<[string, (path: string) => void]>([
