@@ -138,7 +138,7 @@ describe("a module's uncaught error", () => {
     expect(await health()).not.toMatch(/uncaught|forgetful|serving/);
   });
 
-  it('is reported although Node.js calls the callback outside its scope', async () => {
+  it('is only logged if Node.js calls the callback outside its scope', async () => {
     const file = join(folderOfTest(), 'lookup.mjs');
     writeFileSync(
       file,
@@ -152,7 +152,8 @@ describe("a module's uncaught error", () => {
     const args = [`-event-handler=user,module=${file}`];
     const agent = await startReeve({ name: 'one', ip: '127.28.6.11', args });
     await agent.cli(['event', '-wait', 'go']);
-    await expect.poll(async () => (await agent.cli(['health'])).stdout).toMatch(/lookup.mjs had an uncaught/);
+    await expect.poll(agent.logs).toMatch(/Uncaught error of an unknown module: queryA/);
+    expect((await agent.cli(['health'])).stdout).not.toMatch(/lookup.mjs/);
   });
 
   it('sets reeve_last_run_ok to 0 until the restart', async () => {
