@@ -4,6 +4,7 @@ import type { Millis } from '../base/machine.ts';
 import { EPHEMERAL_TAG } from '../events/ephemeral.ts';
 import { MAX_TAGS_BYTES } from '../serf/config.ts';
 import { encodeTags, FIRST_PROTOCOL_WITH_TAGS, fitsTagLimit } from '../serf/members/tags.ts';
+import { codeOf } from '../system/errors.ts';
 import type { Cancel, Clock } from '../system/platform/clock.ts';
 
 type Tags = ReadonlyMap<string, string>;
@@ -124,6 +125,18 @@ export class AgentTags {
     const next =
       'the tags are in effect but would be lost if the agent stopped; the agent keeps trying to save them';
     throw new CodedError('ERR_TAGS_FILE', `${unsaved}; ${next}`);
+  }
+
+  /** Like `replace`, but returns a note if the tags are in effect and only their gossip or their file is late. */
+  async reload(given: Tags): Promise<readonly string[]> {
+    try {
+      await this.replace(given);
+      return [];
+    } catch (error) {
+      if (codeOf(error) === 'ERR_TAGS_FILE') return [messageOf(error)];
+      if (codeOf(error) !== 'ERR_BROADCAST_TIMEOUT') throw error;
+      return ['The new tags are in effect, but gossip is busy, so other members may receive them late'];
+    }
   }
 
   /**

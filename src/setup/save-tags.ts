@@ -6,6 +6,7 @@ import { failure } from '../base/errors.ts';
 import { explained } from '../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../servers/rpc/client/client.ts';
 import { ifSupported } from '../servers/rpc/client/if-supported.ts';
+import { allowLateGossip } from '../servers/rpc/client/late-gossip.ts';
 import { replaceFile } from '../system/files/files.ts';
 import { DEFAULT_CONFIG_DIR } from '../system/systemd/installed-unit.ts';
 import type { SetupContext } from './context.ts';
@@ -27,7 +28,11 @@ export async function saveTags(
   { set, remove, configDir }: TagChange,
   context: SetupContext,
 ): Promise<void> {
-  const update = () => explained('Error setting tags', client.updateTags(set, remove));
+  const update = () =>
+    explained(
+      'Error setting tags',
+      allowLateGossip(client.updateTags(set, remove), (text) => context.out.error(text)),
+    );
   const sources = await explained('Error saving tags', ifSupported(client.call('tag-sources')));
   if (sources === undefined)
     throw failure('This agent is Serf, so nothing was changed. Edit its configuration instead.');

@@ -12,6 +12,10 @@ const MAX_ON_TIME_MS = 50;
 /** The time for reading that input. */
 const CATCH_UP_MS = 10;
 
+/** `withinIdle` measures its time in this many steps. */
+const IDLE_STEPS = 20;
+const MAX_BUSY_FACTOR = 30;
+
 /**
  * A timer that `clearTimeout` can cancel. Restarting a short timer with `refresh` is three times cheaper than creating
  * a new timer.
@@ -96,4 +100,22 @@ export function sleep(ms: number, { signal, ref = true }: SleepOptions = {}): Pr
 
 export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
   return waits.within(nodeTimers(true), ms, work);
+}
+
+/**
+ * Like `within`, but counts only the time in which this process has nothing to do. Use it to detect stalled I/O, because
+ * computing on a busy host can take any time. A process that is never idle gives up after `MAX_BUSY_FACTOR` times as long.
+ */
+export async function withinIdle<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
+  const stepMs = ms / IDLE_STEPS;
+  const ended = work.then((value) => ({ value }));
+  let idleMs = 0;
+  for (let step = 0; idleMs < ms && step < IDLE_STEPS * MAX_BUSY_FACTOR; step += 1) {
+    const before = performance.eventLoopUtilization();
+    const result = await within(stepMs, ended);
+    if (result !== undefined) return result.value;
+    // A suspended process looks idle, so one step never counts for more than its length.
+    idleMs += Math.min(stepMs, performance.eventLoopUtilization(before).idle);
+  }
+  return undefined;
 }

@@ -6,7 +6,7 @@ import { oneLine } from '../../system/log/log-rate-limit.ts';
 import type { AgentLog } from '../../system/log/logging.ts';
 import type { Announcer } from '../../system/log/output.ts';
 import { runInSlices, type Steps, yieldToEventLoop } from '../../system/time-slices.ts';
-import { within } from '../../system/timers.ts';
+import { withinIdle } from '../../system/timers.ts';
 import type { AgentConfig, CheckedConfig } from '../config/config.ts';
 import { CONFIG_KEYS, type ConfigKey, type ConfigValues, specOf } from '../config/table/table.ts';
 import { NO_KEY, openGossipNotes } from '../config/validate/open-gossip.ts';
@@ -14,7 +14,7 @@ import { keepsIdentity } from '../restart/messages.ts';
 import type { RunningAgent } from '../running.ts';
 import type { ReloadOutcome } from './requests.ts';
 
-/** How long a reload waits for the configuration files, and again for the templates. Signals wait for the reload. */
+/** How long a reload waits for the disk to deliver the configuration, and again the templates. Signals wait for the reload. */
 const MAX_READ_MS = 10_000;
 
 export interface ReloadPlan {
@@ -141,7 +141,7 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
 }
 
 async function inTime<T>(step: Promise<T>): Promise<T> {
-  const result = await within(MAX_READ_MS, Promise.all([step]));
+  const result = await withinIdle(MAX_READ_MS, Promise.all([step]));
   if (result !== undefined) return result[0];
   throw new CodedError(
     'ERR_RELOAD',

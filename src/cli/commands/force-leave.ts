@@ -3,6 +3,7 @@ import { nearest } from '../../base/suggest.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
 import { RPC_FLAGS } from '../flags.ts';
+import { gossiped } from '../gossiped.ts';
 import { nameText } from '../style.ts';
 
 /** Like Serf, prints nothing on success. Warns on stderr if the member is unknown or alive. */
@@ -30,7 +31,7 @@ export const command = defineCommand({
       const members = await explained('Error force leaving', client.membersFiltered({ absent: true }));
       // Send the request even if this agent does not know the name. Another member may know the name, and scripts
       // written for Serf expect success.
-      await explained('Error force leaving', client.forceLeave(name, flags.prune));
+      await gossiped('Error force leaving', client.forceLeave(name, flags.prune), context);
       warnIfIneffective(name, members, context);
       return EXIT.ok;
     });

@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { savedFile, TAGS_FILE } from '../../../src/agent/state/tags-and-keyring.ts';
+import { CodedError } from '../../../src/base/errors.ts';
 import { AgentTags } from '../../../src/feature-api/agent-tags.ts';
 import { SYSTEM_CLOCK } from '../../../src/runtime/platform.ts';
 import { folderOfTest } from '../../support/folder.ts';
@@ -95,6 +96,14 @@ describe('tags managed by agent features', () => {
     );
     expect(tags.current.get('maint')).toBe('on');
     expect(() => tags.reconfigured(new Map(), map({ more: 'y'.repeat(10) }))).toThrow('512 bytes');
+  });
+
+  it('do not fail a reload if only their broadcast is late', async () => {
+    const { tags } = tagsOf({});
+    tags.publishTo(() => Promise.reject(new CodedError('ERR_BROADCAST_TIMEOUT', 'timeout')));
+    expect(await tags.reload(map({ version: '2' }))).toEqual([expect.stringContaining('are in effect')]);
+    expect(tags.current.get('version')).toBe('2');
+    await expect(tags.reload(map({ version: 'x'.repeat(600) }))).rejects.toThrow('512 bytes');
   });
 
   it('cause a warning if they were not broadcast in time', async () => {

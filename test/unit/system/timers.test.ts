@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { repeat, sleep, startTimer, within } from '../../../src/system/timers.ts';
+import { repeat, sleep, startTimer, within, withinIdle } from '../../../src/system/timers.ts';
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
@@ -84,5 +84,27 @@ describe('pause and within', () => {
     const late = within(DAY_MS, new Promise(() => {}));
     await vi.advanceTimersByTimeAsync(DAY_MS);
     expect(await late).toBeUndefined();
+  });
+});
+
+describe('a wait that counts only idle time', () => {
+  /** Returns how long the wait lasts in a process that is idle for this share of the time. */
+  async function waitedMs(idleShare: number): Promise<number> {
+    const use = vi.spyOn(performance, 'eventLoopUtilization');
+    use.mockReturnValue({ idle: 50 * idleShare, active: 0, utilization: 0 });
+    const began = Date.now();
+    const ended = withinIdle(1_000, new Promise(() => {})).then(() => Date.now() - began);
+    await vi.runAllTimersAsync();
+    use.mockRestore();
+    return ended;
+  }
+
+  it.each([
+    ['on time if the process is idle', 1, 1_000],
+    ['later if the process computes', 0.1, 10_000],
+    ['on time if the process has been suspended', 100, 1_000],
+    ['even if the process is never idle', 0, 30_000],
+  ])('ends %s', async (_title, idleShare, ms) => {
+    expect(await waitedMs(idleShare)).toBe(ms);
   });
 });
