@@ -91,10 +91,9 @@ export function checkedTagFilters(
   const compile = () => [...filterTags].map(([key, word]) => ({ key, pattern: RE2JS.compile(word) }));
   const patterns = tryOr(compile, undefined);
   if (patterns === undefined) return filterTags;
+  const nodes = new Set(filterNodes);
   const targets = members
-    .filter(({ name, status }) =>
-      filterNodes.length === 0 ? status === 'alive' : filterNodes.includes(name),
-    )
+    .filter(({ name, status }) => (nodes.size === 0 ? status === 'alive' : nodes.has(name)))
     .filter(({ tags }) => patterns.every(({ key, pattern }) => pattern.matcher(tags.get(key) ?? '').find()));
   const [partial] = partialFilters(filterTags, targets);
   if (partial === undefined) return wholeValueFilters(filterTags);

@@ -31,16 +31,14 @@ export class Outages {
     if (removed.length === 0 && this.#outages.size === 0) return;
     const served = new Set(live.map(serviceOf));
     const last = removed.filter((entry) => !served.has(serviceOf(entry)));
-    for (const service of new Set(last.map(serviceOf))) {
-      const hosts = new Set(last.filter((entry) => serviceOf(entry) === service).map(nodeOf));
-      const nodes = members
-        .filter((member) => hosts.has(member.name) && member.status === 'failed' && !isInMaintenance(member))
-        .map(({ name }) => name);
+    const failed = members.filter((member) => member.status === 'failed' && !isInMaintenance(member));
+    const failedNames = new Set(failed.map(({ name }) => name));
+    for (const [service, entries] of Map.groupBy(last, serviceOf)) {
+      const nodes = [...new Set(entries.map(nodeOf))].filter((name) => failedNames.has(name));
       if (nodes.length > 0) keepNewest(this.#outages, service, { service, nodes, at: now }, MAX_OUTAGES);
     }
-    const isResolved = (node: string): boolean =>
-      departureOf?.(node) === 'gone' ||
-      members.some(({ name, status }) => name === node && status === 'alive');
+    const alive = new Set(members.filter(({ status }) => status === 'alive').map(({ name }) => name));
+    const isResolved = (node: string): boolean => departureOf?.(node) === 'gone' || alive.has(node);
     for (const { service, nodes } of this.#outages.values())
       if (served.has(service) || nodes.every(isResolved)) this.#outages.delete(service);
   }

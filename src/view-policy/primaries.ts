@@ -15,8 +15,9 @@ export function absentPrimaries(
   const alive = new Set(members.filter(({ status }) => status === 'alive').map(({ name }) => name));
   // Ask as if each member were alive, to get the health that it reported last.
   const reported = members.flatMap((member) => services.instancesOf({ ...member, status: 'alive' }));
+  const byService = Map.groupBy(reported, ({ name }): string | undefined => name);
   for (const entry of primaries) {
-    const instances = reported.filter(({ name }) => name === entry.instance?.name);
+    const instances = byService.get(entry.instance?.name) ?? [];
     const own = instances.find(({ node, id }) => node === nodeOf(entry) && id === entry.instance?.id);
     // An absent member that was healthy is neither a standby nor a successor.
     const standbys = instances.filter(

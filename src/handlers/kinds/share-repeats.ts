@@ -55,7 +55,7 @@ export class ShareRepeats {
       'WARN',
       `Handler '${shownHandler(this.#owner.spec.name)}' skips member-failed for ${names}, because ${OUTDATED}`,
     );
-    const members = event.members.filter((member) => !returned.includes(member));
+    const members = [...new Set(event.members).difference(new Set(returned))];
     return members.length === 0 ? undefined : { ...job, event: { ...event, members } };
   }
 

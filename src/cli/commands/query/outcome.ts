@@ -128,9 +128,10 @@ export function absentMatches(
   { filterNodes, filterTags }: Pick<QueryParams, 'filterNodes' | 'filterTags'>,
 ): readonly MemberInfo[] {
   const passes = tagTest(filterTags);
+  const nodes = new Set(filterNodes);
   return members
     .filter((member) => isAbsent(member) && !isEphemeral(member) && passes(member))
-    .filter(({ name }) => filterNodes.length === 0 || filterNodes.includes(name))
+    .filter(({ name }) => nodes.size === 0 || nodes.has(name))
     .sort(byName);
 }
 

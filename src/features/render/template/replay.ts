@@ -10,6 +10,11 @@ import { type BodyNames, bodyNames } from './names.ts';
 const MAX_REPLAYED_LOOPS = 16;
 /** A list among the inputs is compared in every pass. */
 const MAX_COMPARED_ITEMS = 256;
+/**
+ * A longer string may be one that the loop extends in every pass. Its versions share their memory only until they are
+ * compared, which copies each of them.
+ */
+const MAX_COMPARED_LENGTH = 1_024;
 
 /** Stands for a variable that the template has not assigned yet. Unlike nil, it does not hide a value of the same name. */
 const UNASSIGNED = Symbol('unassigned');
@@ -167,13 +172,14 @@ function isTemplateValue(value: unknown): value is object {
   return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === null;
 }
 
-function isImmutable(value: unknown): boolean {
+function isComparableItem(value: unknown): boolean {
+  if (typeof value === 'string') return value.length <= MAX_COMPARED_LENGTH;
   return typeof value !== 'object' || value === null || isTemplateValue(value);
 }
 
 function isComparable(value: unknown): boolean {
-  if (!Array.isArray(value)) return isImmutable(value);
-  return value.length <= MAX_COMPARED_ITEMS && value.every(isImmutable);
+  if (!Array.isArray(value)) return isComparableItem(value);
+  return value.length <= MAX_COMPARED_ITEMS && value.every(isComparableItem);
 }
 
 function isSameValue(a: unknown, b: unknown): boolean {

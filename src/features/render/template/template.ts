@@ -5,6 +5,7 @@ import { BadValueError } from './bad-value.ts';
 import { refuseChangedDecimals } from './decimals.ts';
 import { evaluate } from './evaluate.ts';
 import { FILTERS } from './filters.ts';
+import { registerJoiningFilters } from './joining.ts';
 import { findFreeNames, keysRead, type NameUse } from './names.ts';
 import { OPERATORS, registerNumericFilters } from './numbers.ts';
 import { parse } from './parse.ts';
@@ -179,6 +180,7 @@ function newEngine(): Liquid {
   }
   for (const [filter, work] of Object.entries(FILTERS)) engine.registerFilter(filter, work);
   registerNumericFilters(engine);
+  registerJoiningFilters(engine);
   return engine;
 }
 

@@ -51,10 +51,16 @@ export function effectOf(types: Types, type: MemberEventType): MemberEventType {
   return type === 'member-update' && types.has('member-join') ? 'member-join' : type;
 }
 
+function distinctTypes(subscribers: readonly Subscriber[]): Types[] {
+  return [...new Map(subscribers.map(({ types }) => [[...types].sort().join(), types])).values()];
+}
+
 export class HandlerRoles {
   readonly subscribers = new Map<string, Subscriber>();
   /** For each removed handler with unfinished runs, the handlers whose list those runs may still change. */
-  #successors = new Map<string, readonly string[]>();
+  #successors = new Map<string, ReadonlySet<string>>();
+  /** The subscribers' distinct sets of types. There are few, even among thousands of handlers. */
+  #filters: readonly Types[] = [];
 
   /** Replaces the subscribers. Each one in `added` may be a removed handler after an edit, so its `pending` runs affect them. */
   replace(
@@ -65,20 +71,23 @@ export class HandlerRoles {
     this.subscribers.clear();
     for (const subscriber of subscribers) this.subscribers.set(subscriber.key, subscriber);
     const removed = new Set(pending.map(({ key }) => key).filter((key) => !this.subscribers.has(key)));
-    const successors = (removed.size === 0 ? [] : subscribers)
-      .filter((other) =>
-        added.some((subscriber) => subscriber === other || isPair(subscriber.types, other.types)),
-      )
-      .map(({ key }) => key);
+    this.#filters = distinctTypes(subscribers);
+    const isAdded = new Set(added);
+    const addedFilters = distinctTypes(added);
+    const successors = new Set(
+      subscribers
+        .filter((other) => isAdded.has(other) || addedFilters.some((types) => isPair(types, other.types)))
+        .map(({ key }) => key),
+    );
     this.#successors = new Map(
-      [...removed].map((key) => [key, [...new Set([...(this.#successors.get(key) ?? []), ...successors])]]),
+      [...removed].map((key) => [key, this.#successors.get(key)?.union(successors) ?? successors]),
     );
   }
 
   /** True if this run may change the list of `subscriber`. */
   affects({ key, type }: Pick<Notice, 'key' | 'type'>, subscriber: Subscriber): boolean {
     const runner = this.subscribers.get(key);
-    if (runner === undefined) return this.#successors.get(key)?.includes(subscriber.key) === true;
+    if (runner === undefined) return this.#successors.get(key)?.has(subscriber.key) === true;
     return runner === subscriber || isPartner(runner.types, subscriber.types, type);
   }
 
@@ -86,9 +95,7 @@ export class HandlerRoles {
   listsUntilReap({ types }: Subscriber): boolean {
     const isList = (adder: Types, remover: Types): boolean =>
       onlyAdds(adder) && remover.has('member-reap') && !takesRemovals(remover);
-    return [...this.subscribers.values()].some(
-      (other) => isList(types, other.types) || isList(other.types, types),
-    );
+    return this.#filters.some((other) => isList(types, other) || isList(other, types));
   }
 
   /** True if the handler may maintain a member list. Any leave script counts, as it may prune a list that another program fills. */
@@ -102,8 +109,6 @@ export class HandlerRoles {
 
   /** True if the handler, alone or in a pair, both adds and removes members. An alert script does not. */
   keepsList({ types }: Subscriber): boolean {
-    return (
-      addsAndRemoves(types) || [...this.subscribers.values()].some((other) => isPair(types, other.types))
-    );
+    return addsAndRemoves(types) || this.#filters.some((other) => isPair(types, other));
   }
 }

@@ -108,3 +108,32 @@ it('runs at most one slice in each turn of the event loop, however many computat
   isDone = true;
   expect(new Set(turns).size).toBe(9);
 });
+
+describe('a loop that collects all members in one string', () => {
+  const members = Array.from({ length: 3_000 }, (_, n) => host(`web-${10_000 + n}`, 1));
+
+  it.each([
+    ['capture', '{% capture s %}{{ s }}{{ m.name }},{% endcapture %}'],
+    ['append', "{% assign s = s | append: m.name | append: ',' %}"],
+    ['prepend', "{% assign s = s | prepend: ',' | prepend: m.name %}"],
+  ])('with %s compares no long string, and stays within the memory limit', (_tag, body) => {
+    const template = compileTemplate(
+      't',
+      `{% assign s = '' %}{% for m in members %}${body}{% endfor %}{{ s }}`,
+    );
+    const values = templateValues({ self: host('a', 1), members, vars: new Map() });
+    const first = runAtOnce(template.renderInSteps(values));
+    const compare = vi.spyOn(Object, 'is');
+    const second = runAtOnce(template.renderInSteps(values));
+    const compared = compare.mock.calls.map(([value]) => (typeof value === 'string' ? value.length : 0));
+    compare.mockRestore();
+    expect(second).toBe(first);
+    expect(new Set(first.split(','))).toEqual(new Set([...members.map(({ name }) => name), '']));
+    expect(Math.max(...compared)).toBeLessThan(first.length / 10);
+  });
+
+  it('still fails if it doubles the string', () => {
+    const text = "{% assign s = 'x' %}{% for n in (1..28) %}{% assign s = s | append: s %}{% endfor %}";
+    expect(() => runAtOnce(compileTemplate('t', text).renderInSteps(VALUES))).toThrow('memory alloc limit');
+  });
+});

@@ -12,7 +12,12 @@ function reply(receipt: string, users = {}) {
   const cluster = { userEventLog: { receiptOf: () => receipt } };
   serveOutcomes(
     { clock: { now: () => 1_000 }, cluster, topics: { requests: () => ({ serve }) } },
-    { outcomes: new Outcomes(), subscribers: () => [{}], buffered: () => [user('deploy', 6)], ...users },
+    {
+      outcomes: new Outcomes(),
+      subscribers: () => [{ named: {}, handler: {} }],
+      buffered: () => [user('deploy', 6)],
+      ...users,
+    },
   );
   return serve.mock.calls[0][1]('a', idOf(EVENT));
 }
