@@ -3,6 +3,7 @@ import type { FileHandle } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { jsonIn } from '../../base/text.ts';
+import { keepDamaged } from '../files/damaged-file.ts';
 import { makePrivateDirectory, openToAppend, readFile, replaceFile } from '../files/files.ts';
 import {
   MAX_STATE_FILE_BYTES,
@@ -13,7 +14,6 @@ import {
 } from '../files/state-file.ts';
 import { runInSlices, type Steps } from '../time-slices.ts';
 import { repeat } from '../timers.ts';
-import { reportDamage } from './damaged-file.ts';
 import type { Stores } from './stores.ts';
 import type { Unsaved, Writer } from './writer.ts';
 
@@ -112,6 +112,8 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
   #isFailing = false;
   /** True if the last rewrite has left out records. */
   #isCut = false;
+  /** True until the damaged file that the start has found is kept. */
+  #needsCopy = false;
 
   constructor(options: RecordFileOptions<T>) {
     const { path, what, stores } = options;
@@ -197,10 +199,24 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     return records;
   }
 
+  /**
+   * The copy of a damaged file keeps the warning through restarts, until the operator deletes it.
+   * @param why undefined if the file is intact now
+   */
   #reportDamage(why: string | undefined): void {
     const { path, what, stores, isEssential } = this.#options;
-    // Without the rewrite, the next start would report the same damage again.
-    if (isEssential && reportDamage(stores.files, path, what, why)) void this.#queue();
+    if (!isEssential) return;
+    const copy = this.#copyPath;
+    const text = `the ${what} in '${path}' ${why ?? 'was damaged or unreadable at an earlier start'}, so it may be incomplete`;
+    const next = `check that this host's handlers have done their work, and then delete '${copy}', which has the old content`;
+    this.#needsCopy = why !== undefined;
+    if (this.#needsCopy) void this.#queue();
+    else if (!existsSync(copy)) return;
+    stores.files.report(copy, { text, next }, () => this.#needsCopy || existsSync(copy));
+  }
+
+  get #copyPath(): string {
+    return `${this.#options.path}.damaged`;
   }
 
   /** Also checks the format version. If the file is unreadable, the result of the previous check stays. */
@@ -279,6 +295,8 @@ export class RecordFile<T extends { readonly id: number }> implements RecordStor
     const bytes = Buffer.from(lines.join(''));
     await this.#closeFile();
     await makePrivateDirectory(dirname(path));
+    if (this.#needsCopy && !signal.aborted) await keepDamaged(path, this.#copyPath);
+    this.#needsCopy = false;
     await replaceFile(path, bytes, FILE_MODE, signal);
     this.#known = { ino: identityOf(path).ino, size: bytes.length };
     this.#keptBytes = bytes.length;
