@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { tryOr } from '../../src/base/try-or.ts';
-import { ROOT } from '../lib/project.mjs';
+import { ROOT } from '../lib/project.ts';
 import type { Runtime } from './single.ts';
 
 /** The licences of a release, and its software bill of materials for vulnerability scanning. */

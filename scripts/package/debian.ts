@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { ROOT } from '../lib/project.mjs';
+import { ROOT } from '../lib/project.ts';
 import { maintainerScript } from './maintainer-script.ts';
 import { manualPages } from './man.ts';
 import { manualFiles } from './manual.ts';

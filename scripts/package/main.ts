@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { buildIfStale, main, ROOT } from '../lib/project.mjs';
+import { buildIfStale, main, ROOT } from '../lib/project.ts';
 import { billOfMaterials, licencesOf } from './contents.ts';
 import { writeDebianPackage } from './debian.ts';
 import { embeddedNodeText } from './node-support.ts';

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../lib/project.mjs';
+import { ROOT } from '../lib/project.ts';
 
 /** Returns a script of the .deb and the RPM. `preinst` contains the sandbox, because it runs before any file is unpacked. */
 export function maintainerScript(name: string): string {

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { bundleSingle } from '../lib/bundle.mjs';
-import { compile } from '../lib/compile.mjs';
-import { ROOT } from '../lib/project.mjs';
+import { bundleSingle } from '../lib/bundle.ts';
+import { compile } from '../lib/compile.ts';
+import { ROOT } from '../lib/project.ts';
 import { withNote } from './elf.ts';
 
 /**

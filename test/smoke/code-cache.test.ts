@@ -11,7 +11,7 @@ import { until } from '../support/until.ts';
  * differently for each Node.js release. A rejected cache only slows the start, so no other test would fail.
  */
 
-const COMPILE = join(import.meta.dirname, '../../scripts/lib/compile.cjs');
+const COMPILE = join(import.meta.dirname, '../../scripts/lib/write-code-cache.cts');
 
 /**
  * Prints whether V8 accepts each bundle's cache, and under which flags a built-in module is loaded. It compares V8's hash

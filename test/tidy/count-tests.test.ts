@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { folderOfTest } from '../support/folder.ts';
 
-const SCRIPT = join(import.meta.dirname, '../../scripts/count-tests.mjs');
+const SCRIPT = join(import.meta.dirname, '../../scripts/count-tests.ts');
 
 it.each([3, 90])('names %i failed tests and a failed hook in the last 40 lines', (count) => {
   const tests = Array.from({ length: count }, (_, at) => ({

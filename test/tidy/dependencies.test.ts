@@ -1,7 +1,7 @@
 import { isBuiltin } from 'node:module';
 import ts from 'typescript';
 import { expect, it } from 'vitest';
-import { OPTIONS } from '../../scripts/lib/bundle.mjs';
+import { OPTIONS } from '../../scripts/lib/bundle.ts';
 import { pathsBelow, textOf } from './source.ts';
 
 // npm also lets a project import the dependencies of its dependencies, but pnpm does not.

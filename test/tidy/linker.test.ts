@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
-import { linked } from '../../scripts/lib/bundle.mjs';
+import { linked } from '../../scripts/lib/bundle.ts';
 
 it.each(['import(path)', 'import("re2js")'])(
   'the build rejects %s, which cached code cannot run',

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { needsBuild } from '../../scripts/lib/needs-build.mjs';
+import { needsBuild } from '../../scripts/test/needs-build.ts';
 
 const TESTS = join(import.meta.dirname, '..');
 
@@ -24,7 +24,7 @@ it('lets no test that runs without a build import a module that uses the build',
   const users = [];
   for (const file of files) {
     const text = readFileSync(file, 'utf8');
-    if (/\.\.\/dist\b|scripts\/build\.mjs/.test(text)) users.push(file);
+    if (/\.\.\/dist\b|scripts\/build\.ts/.test(text)) users.push(file);
     for (const [, name] of text.matchAll(/^import (?!type)[^']*'(\.[^']+)'/gm)) {
       const path = join(dirname(file), name);
       if (path.startsWith(TESTS) && existsSync(path)) files.add(path);

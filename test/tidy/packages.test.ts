@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { ROOT } from '../../scripts/lib/project.mjs';
+import { ROOT } from '../../scripts/lib/project.ts';
 import { nodeLicenceOf } from '../../scripts/package/contents.ts';
 import { manualFiles } from '../../scripts/package/manual.ts';
 import { embeddedNodeText } from '../../scripts/package/node-support.ts';

@@ -53,7 +53,7 @@ describe('the readme', () => {
 });
 
 describe.each(['bench', 'sim'])('npm run %s', (script) => {
-  const table = textOf(`scripts/${script}.mjs`);
+  const table = textOf(`scripts/${script}.ts`);
 
   it('runs only files that exist', () => {
     const files = table.match(/(?<=')(?:test|scripts)\/[^']+/g) ?? [];

@@ -6,13 +6,14 @@ import { folderOfTest } from '../support/folder.ts';
 
 it('a build without declarations is current only for a command that needs none', () => {
   const cwd = folderOfTest();
-  cpSync(join(import.meta.dirname, '../../scripts/lib'), join(cwd, 'scripts/lib'), { recursive: true });
+  for (const path of ['scripts/lib', 'src/system/errors.ts'])
+    cpSync(join(import.meta.dirname, '../..', path), join(cwd, path), { recursive: true });
   const staleAfter = (...files) => {
     for (const file of files) {
       mkdirSync(dirname(join(cwd, file)), { recursive: true });
       writeFileSync(join(cwd, file), '');
     }
-    const script = `import('./scripts/lib/project.mjs').then(({ buildNeeded }) =>
+    const script = `import('./scripts/lib/project.ts').then(({ buildNeeded }) =>
       process.stdout.write(String([buildNeeded({ needsTypes: false }), buildNeeded()])))`;
     return execFileSync(process.execPath, ['-e', script], { cwd, encoding: 'utf8' });
   };

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { NO_LAB } from '../../bench/chaos/lab.ts';
 import { runProgram } from '../../support/agents.ts';
 
-const BENCH = join(import.meta.dirname, '../../../scripts/bench.mjs');
+const BENCH = join(import.meta.dirname, '../../../scripts/bench.ts');
 /** A minute of faults, and the limits for starting and recovering. */
 const MAX_RUN_MS = 600_000;
 

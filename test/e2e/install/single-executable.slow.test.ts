@@ -75,7 +75,7 @@ describe('the single executable', () => {
     // The build competes with the busy loops at a low priority, so that agents of other tests keep their deadlines.
     // Its duration therefore depends on those tests, and the time limit is generous.
     const node = ['-n', '5', process.execPath];
-    const build = promisify(execFile)('nice', [...node, join(ROOT, 'scripts/build.mjs')]);
+    const build = promisify(execFile)('nice', [...node, join(ROOT, 'scripts/build.ts')]);
     // Load can affect only the bundles and their code caches. The staging folder appears after the long type check.
     const isChecked = () =>
       existsSync(join(ROOT, `.build-${build.child.pid}`)) || build.child.exitCode !== null;

@@ -13,7 +13,7 @@ export const NPM_PACKAGE = '/usr/lib/node_modules/reeve';
 
 /** Installs Node.js, dist/, the units and the handler scripts, as npm and packaging/README.md do. This needs no release, allows a plain cluster, and does not start the agent. */
 export function installBuild(host: Host): void {
-  execFileSync(process.execPath, [join(ROOT, 'scripts/build.mjs'), '--if-stale'], { stdio: 'pipe' });
+  execFileSync(process.execPath, [join(ROOT, 'scripts/build.ts'), '--if-stale'], { stdio: 'pipe' });
   host.copy(process.execPath, '/usr/bin');
   for (const name of ['dist', 'handlers-examples', 'package.json']) host.copy(join(ROOT, name), NPM_PACKAGE);
   for (const unit of ['reeve.service', 'reeve-backoff.service', 'reeve-drain.service']) {

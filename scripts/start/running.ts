@@ -3,13 +3,22 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { isRunning } from '../lib/lock.mjs';
-import { ROOT } from '../lib/project.mjs';
+import { isRunning } from '../lib/lock.ts';
+import { ROOT } from '../lib/project.ts';
 
 export const RUN = join(ROOT, '.run');
 const RECORD = 'running.json';
 
-export async function isListening(path) {
+export interface RunningAgent {
+  readonly pid: number;
+  readonly name: string;
+  readonly address: string;
+  readonly socket: string;
+  readonly folder: string;
+  readonly startedAt: number;
+}
+
+export async function isListening(path: string): Promise<boolean> {
   const socket = connect({ path });
   try {
     await once(socket, 'connect');
@@ -22,13 +31,13 @@ export async function isListening(path) {
 }
 
 /** Records an agent until this process exits. */
-export function record(folder, agent) {
+export function record(folder: string, agent: Omit<RunningAgent, 'folder' | 'startedAt'>): void {
   const path = join(folder, RECORD);
   writeFileSync(path, JSON.stringify({ ...agent, startedAt: Date.now() }));
   process.on('exit', () => rmSync(path, { force: true }));
 }
 
-function recordIn(folder) {
+function recordIn(folder: string): RunningAgent[] {
   try {
     return [{ ...JSON.parse(readFileSync(join(folder, RECORD), 'utf8')), folder }];
   } catch {
@@ -37,8 +46,8 @@ function recordIn(folder) {
 }
 
 /** Returns the oldest agent first. A record can outlive its agent, and PIDs are reused, so the socket is checked too. */
-export async function runningAgents() {
-  const running = [];
+export async function runningAgents(): Promise<RunningAgent[]> {
+  const running: RunningAgent[] = [];
   for (const agent of readdirSync(RUN).flatMap((name) => recordIn(join(RUN, name)))) {
     if (isRunning(agent.pid) && (await isListening(agent.socket))) running.push(agent);
   }

@@ -1,5 +1,5 @@
 /** `npm run bench -- NAME`: runs one benchmark. docs/performance.md and docs/evaluation/measurements.md have the results. */
-import { dispatch } from './lib/dispatch.mjs';
+import { dispatch } from './lib/dispatch.ts';
 
 const BENCHMARKS = {
   startup: {

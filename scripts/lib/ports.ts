@@ -4,8 +4,8 @@ import { createServer, isIPv6 } from 'node:net';
 
 const MAX_ATTEMPTS = 20;
 
-async function isFree(host, port) {
-  const udp = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
+async function isFree(host: string, port: number): Promise<boolean> {
+  await using udp = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
   const tcp = createServer();
   try {
     await once(udp.bind(port, host), 'listening');
@@ -14,12 +14,12 @@ async function isFree(host, port) {
   } catch {
     return false;
   } finally {
-    await Promise.all([udp, tcp].map((socket) => new Promise((resolve) => socket.close(resolve))));
+    await new Promise((resolve) => tcp.close(resolve));
   }
 }
 
 /** Returns the first port from `first` upwards that is free for both UDP and TCP, or undefined if none is found. */
-export async function freePort(host, first) {
+export async function freePort(host: string, first: number): Promise<number | undefined> {
   for (let port = first; port < Math.min(first + MAX_ATTEMPTS, 65_536); port += 1) {
     if (await isFree(host, port)) return port;
   }

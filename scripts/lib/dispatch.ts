@@ -1,12 +1,21 @@
-/**
- * Selects one program from a table by the first command-line argument. A row has a `summary` and a `file`, and optionally
- * `needsBuild` (the program runs dist/), `args` (placed before the user's arguments) and `env`.
- */
+/** Selects one program from a table by the first command-line argument. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { buildIfStale, main, ROOT } from './project.mjs';
+import { buildIfStale, main, ROOT } from './project.ts';
 
-function usageOf(script, programs) {
+interface Program {
+  readonly summary: string;
+  readonly file: string;
+  /** True if the program runs dist/. */
+  readonly needsBuild?: boolean;
+  /** Placed before the user's arguments. */
+  readonly args?: readonly string[];
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+type Programs = Readonly<Record<string, Program>>;
+
+function usageOf(script: string, programs: Programs): string {
   const width = Math.max(...Object.keys(programs).map((name) => name.length));
   const rows = Object.entries(programs).map(([name, { summary }]) => `  ${name.padEnd(width)}  ${summary}\n`);
   return `Usage: npm run ${script} -- NAME [ARGUMENT...]\n\n${rows.join('')}`;
@@ -16,17 +25,22 @@ function usageOf(script, programs) {
  * Runs the named program in this process, so that the program receives signals directly. Without a name,
  * lists the programs.
  */
-export async function dispatch(script, programs, [name, ...rest]) {
+export async function dispatch(
+  script: string,
+  programs: Programs,
+  [name, ...rest]: readonly string[],
+): Promise<void> {
   if (name === undefined || name === '--help' || name === '-h') {
     process.stdout.write(usageOf(script, programs));
     return;
   }
-  if (!Object.hasOwn(programs, name)) {
+  const program = new Map(Object.entries(programs)).get(name);
+  if (program === undefined) {
     process.stderr.write(`Unknown name '${name}'. Use one from this list.\n\n${usageOf(script, programs)}`);
     process.exitCode = 2;
     return;
   }
-  const { file, needsBuild, args = [], env } = programs[name];
+  const { file, needsBuild, args = [], env } = program;
   if (needsBuild) await main(buildIfStale);
   if (process.exitCode) return;
   const path = join(ROOT, file);

@@ -2,11 +2,11 @@
 
 /** Replaces `get-caller-file`, which yargs uses to find command modules next to the caller. */
 // biome-ignore lint/style/noDefaultExport: the replaced module has a default export
-export default function noCallerFile() {
+export default function noCallerFile(): string {
   return '';
 }
 
 /** Replaces `node:module`, which is used to load settings from modules. */
-export function createRequire() {
+export function createRequire(): undefined {
   return undefined;
 }

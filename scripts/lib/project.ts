@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { type SpawnOptions, type StdioOptions, spawn } from 'node:child_process';
 import {
   existsSync,
   lstatSync,
@@ -10,11 +10,11 @@ import {
   utimesSync,
 } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { withLock } from './lock.mjs';
+import { codeOf } from '../../src/system/errors.ts';
+import { withLock } from './lock.ts';
 
 /** The project's folder. */
-export const ROOT = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
+export const ROOT = dirname(dirname(import.meta.dirname));
 
 /** The built command. */
 export const AGENT = join(ROOT, 'dist/bin/agent.js');
@@ -35,19 +35,19 @@ const BUILD_INPUTS = [
   'bin',
   'tsconfig.json',
   'package.json',
-  'scripts/build.mjs',
-  'scripts/lib/bundle.mjs',
-  'scripts/lib/bundle-page.mjs',
-  'scripts/lib/compile.cjs',
-  'scripts/lib/types.mjs',
+  'scripts/build.ts',
+  'scripts/lib/bundle.ts',
+  'scripts/lib/bundle-page.ts',
+  'scripts/lib/write-code-cache.cts',
+  'scripts/lib/types.ts',
 ];
 
-function modified(path) {
+function modified(path: string): number {
   return existsSync(path) ? statSync(path).mtimeMs : Number.NEGATIVE_INFINITY;
 }
 
 /** Returns the latest modification time under a path. Folders are included, so that deletions are detected. */
-function newest(path) {
+function newest(path: string): number {
   const own = modified(path);
   if (!existsSync(path) || !statSync(path).isDirectory()) return own;
   return Math.max(own, ...readdirSync(path).map((name) => newest(join(path, name))));
@@ -57,7 +57,7 @@ function newest(path) {
  * Runs a command that writes to this terminal, and resolves to its exit code. If a signal killed the command, resolves
  * to 130 for SIGINT and 143 otherwise.
  */
-export function run(command, args, options = {}) {
+export function run(command: string, args: readonly string[], options: SpawnOptions = {}): Promise<number> {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, { cwd: ROOT, stdio: 'inherit', ...options });
     child.once('error', reject);
@@ -65,12 +65,12 @@ export function run(command, args, options = {}) {
   });
 }
 
-function installNeeded() {
+function installNeeded(): boolean {
   return !existsSync(COMPILER) || modified(LOCKFILE) > modified(INSTALLED);
 }
 
 /** Installs the dependencies if they are missing or older than the lockfile. */
-export async function installIfNeeded() {
+export async function installIfNeeded(): Promise<void> {
   if (!installNeeded()) return;
   await withLock(BUILD_LOCK, async () => {
     if (!installNeeded()) return;
@@ -80,8 +80,8 @@ export async function installIfNeeded() {
     const here = [`--prefix=${ROOT}`, '--global=false', '--location=project', '--dry-run=false'];
     // No dependency needs its install script, and `prepare` would wait for the lock that this process holds.
     const args = ['ci', '--include=dev', '--ignore-scripts', ...here, ...quiet];
-    const npm = process.env.npm_execpath;
-    const stdio = ['ignore', 'ignore', 'inherit'];
+    const npm = process.env['npm_execpath'];
+    const stdio: StdioOptions = ['ignore', 'ignore', 'inherit'];
     const code = npm?.endsWith('.js')
       ? await run(process.execPath, [npm, ...args], { stdio })
       : await run('npm', args, { stdio });
@@ -92,12 +92,12 @@ export async function installIfNeeded() {
 }
 
 /** False if dist/ is missing, or was built without the type check. */
-export function hasDeclarations() {
+export function hasDeclarations(): boolean {
   return existsSync(join(ROOT, 'dist/src/index.d.ts'));
 }
 
 /** True if dist/ is incomplete or older than its sources. */
-export function buildNeeded({ needsTypes = true } = {}) {
+export function buildNeeded({ needsTypes = true } = {}): boolean {
   if (!existsSync(AGENT) || (needsTypes && !hasDeclarations())) return true;
   const built = modified(BUILD_STAMP);
   return BUILD_INPUTS.some((path) => newest(join(ROOT, path)) > built);
@@ -108,36 +108,36 @@ export function buildNeeded({ needsTypes = true } = {}) {
  * commands. Without these links, npx creates links in its own cache. npx creates the cached links only once.
  * If npx first ran before dist/ existed, the links in its cache stay missing.
  */
-export function linkCommands() {
+export function linkCommands(): void {
   const commands = join(ROOT, 'node_modules/.bin');
   const { bin } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   mkdirSync(commands, { recursive: true });
-  for (const [name, path] of Object.entries(bin)) {
+  for (const [name, path] of Object.entries<string>(bin)) {
     const link = join(commands, name);
     if (lstatSync(link, { throwIfNoEntry: false })) continue;
     try {
       symlinkSync(relative(commands, join(ROOT, path)), link);
     } catch (error) {
       // A concurrent build may have created the link.
-      if (error.code !== 'EEXIST') throw error;
+      if (codeOf(error) !== 'EEXIST') throw error;
     }
   }
 }
 
 /** Rebuilds dist/ if it is out of date. */
-export async function buildIfStale({ needsTypes = true } = {}) {
+export async function buildIfStale({ needsTypes = true } = {}): Promise<void> {
   if (!buildNeeded({ needsTypes })) {
     linkCommands();
     return;
   }
   process.stderr.write('Building...\n');
   const flags = needsTypes ? ['--if-stale'] : ['--if-stale', '--types-optional'];
-  const code = await run(process.execPath, [join(ROOT, 'scripts/build.mjs'), ...flags]);
+  const code = await run(process.execPath, [join(ROOT, 'scripts/build.ts'), ...flags]);
   if (code !== 0) throw new Error('the build failed; its messages are above');
 }
 
 /** Runs a script's body. If the body throws, prints one line on stderr and sets exit code 1. */
-export async function main(body) {
+export async function main(body: () => Promise<number> | Promise<void>): Promise<void> {
   try {
     process.exitCode = (await body()) ?? 0;
   } catch (error) {

@@ -6,11 +6,11 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build, transform } from 'esbuild';
-import { bundlePage } from './bundle-page.mjs';
-import { ROOT } from './project.mjs';
+import { type BuildOptions, build, type Metafile, transform } from 'esbuild';
+import { bundlePage } from './bundle-page.ts';
+import { ROOT } from './project.ts';
 
-const UNUSED = join(ROOT, 'scripts/lib/unused.mjs');
+const UNUSED = join(ROOT, 'scripts/lib/unused.ts');
 /** The regular expression engine. It is a sixth of the agent's code and rarely used, so it is loaded lazily. */
 const EXPRESSIONS = relative(ROOT, fileURLToPath(import.meta.resolve('re2js')));
 
@@ -40,15 +40,31 @@ export const OPTIONS = {
     tdigest: UNUSED,
     https: UNUSED,
   },
-};
+} as const satisfies BuildOptions;
+
+type Outputs = Metafile['outputs'];
+
+interface Built {
+  readonly metafile: Metafile;
+}
+
+interface LinkedCode {
+  readonly code: string;
+  /** The source map. */
+  readonly map: object;
+}
+
+interface Chunk extends LinkedCode {
+  readonly name: string | undefined;
+}
 
 /**
  * Makes a program load Node's built-in modules on first use, because loading those modules takes about a
  * third of the start-up time. For example, an agent without encryption needs no ciphers, and an agent without
  * scripts needs no child processes.
  */
-function loadLate(text) {
-  const names = new Set();
+function loadLate(text: string): string {
+  const names = new Set<string>();
   // esbuild may break a long line between any two words, so the pattern must allow newlines there.
   const declared = text.replace(/\b(import_\w+)=\s*require\(\s*("[^"]+")\s*\)/g, (_, name, module) => {
     names.add(name);
@@ -80,22 +96,22 @@ const PARTS = {
   other: [],
 };
 
-const chunkOf = (path) => basename(path, '.js');
+const chunkOf = (path: string): string => basename(path, '.js');
 
 /** Assigns each chunk to a part. If several entry points need the chunk, the first entry point decides the part. */
-function partsOf(outputs) {
-  const partOf = new Map();
-  const visit = (path, part) => {
+function partsOf(outputs: Outputs): Map<string, string> {
+  const partOf = new Map<string, string>();
+  const visit = (path: string, part: string): void => {
     if (partOf.has(path)) return;
     partOf.set(path, part);
-    for (const { path: needed, kind, external } of outputs[path].imports) {
+    for (const { path: needed, kind, external } of outputs[path]?.imports ?? []) {
       if (kind === 'import-statement' && !external) visit(needed, part);
     }
   };
   const paths = Object.keys(outputs).filter((path) => path.endsWith('.js'));
   for (const [part, entries] of Object.entries(PARTS)) {
     for (const entry of entries) {
-      const path = paths.find((each) => outputs[each].entryPoint === entry);
+      const path = paths.find((each) => outputs[each]?.entryPoint === entry);
       if (path === undefined) throw new Error(`No chunk begins with ${entry}`);
       visit(path, part);
     }
@@ -112,14 +128,17 @@ function partsOf(outputs) {
 const FILE_BYTES = 240_000;
 
 /** Splits the `run` part, which contains the agent, into `run1`, `run2` and so on. */
-function cutUp(partOf, outputs) {
-  const sizes = [];
+function cutUp(partOf: Map<string, string>, outputs: Outputs): void {
+  const sizes: number[] = [];
   for (const [path, part] of partOf) {
     if (part !== 'run') continue;
-    const size = Object.values(outputs[path].inputs).reduce((sum, input) => sum + input.bytesInOutput, 0);
+    const size = Object.values(outputs[path]?.inputs ?? {}).reduce(
+      (sum, input) => sum + input.bytesInOutput,
+      0,
+    );
     const fitting = sizes.findIndex((taken) => taken + size <= FILE_BYTES);
     const at = fitting < 0 ? sizes.push(0) - 1 : fitting;
-    sizes[at] += size;
+    sizes[at] = (sizes[at] ?? 0) + size;
     partOf.set(path, `${part}${at + 1}`);
   }
 }
@@ -132,7 +151,10 @@ const DYNAMIC_IMPORT = /(?<![\w$.]|\blauncher\d*\([\w.]+\):)import\([^)]*\)/;
  * exports. Imports are bound once, so they are as fast as local variables. As a result, an exported variable must never
  * be reassigned (`test/tidy` checks this rule). The launcher's helpers have names that no source file uses.
  */
-export async function linked(text, nameOf) {
+export async function linked(
+  text: string,
+  nameOf: (chunk: string) => string | undefined,
+): Promise<LinkedCode> {
   const bound = text
     .replace(/import(?:(\{[^{}]*\})from)?"\.\.?\/([\w-]+)\.js";/g, (_, names, chunk) =>
       names === undefined
@@ -144,7 +166,7 @@ export async function linked(text, nameOf) {
       (_, chunk) => `Promise.resolve("${nameOf(chunk)}").then($load)`,
     )
     .replace(/\bimport\(("node:[\w/]+")\)/g, (_, module) => `Promise.resolve(${module}).then(require)`)
-    .replace(/export\{([^{}]*)\};(?=\s*\/\/# sourceMappingURL=\S*\s*$)/, (_, names) => {
+    .replace(/export\{([^{}]*)\};(?=\s*\/\/# sourceMappingURL=\S*\s*$)/, (_, names: string) => {
       const given = names.split(',').map((name) => name.replace(/^(\S+) as (\S+)$/, '$2:$1'));
       // V8 stores an object without a prototype as a dictionary, instead of creating a hidden class for each property.
       return `$give({__proto__:null,${given}});`;
@@ -170,8 +192,8 @@ export async function linked(text, nameOf) {
 /**
  * Writes chunks as one script with a function per chunk. Returns the script's file name, which depends on the content.
  */
-function writePart(folder, part, chunks) {
-  const sections = [];
+function writePart(folder: string, part: string, chunks: readonly Chunk[]): string {
+  const sections: object[] = [];
   let text = '({';
   let line = 0;
   for (const { name, code, map } of chunks) {
@@ -191,7 +213,7 @@ function writePart(folder, part, chunks) {
 /**
  * Writes the launcher bin/agent.js and the program. Both are plain scripts, because ES modules cannot use a code cache.
  */
-async function bundleCommand(outdir) {
+async function bundleCommand(outdir: string): Promise<Built[]> {
   const program = await build({
     ...OPTIONS,
     entryPoints: ['bin/agent.ts', { in: EXPRESSIONS, out: 're2js' }],
@@ -209,7 +231,7 @@ async function bundleCommand(outdir) {
   cutUp(parts, program.metafile.outputs);
   // A chunk's name includes its part, so the chunk can be found without reading other parts.
   const named = new Map([...parts].map(([path, part]) => [chunkOf(path), `${part}/${chunkOf(path)}`]));
-  const nameOf = (chunk) => named.get(chunk);
+  const nameOf = (chunk: string): string | undefined => named.get(chunk);
   const chunks = await Promise.all(
     program.outputFiles.map(async ({ path, text }) => ({
       name: nameOf(chunkOf(path)),
@@ -231,7 +253,7 @@ async function bundleCommand(outdir) {
 }
 
 /** Bundles the launcher, a script that starts the program from the files in `names`. */
-function bundleLauncher(entry, names, outfile) {
+function bundleLauncher(entry: string, names: readonly string[], outfile: string): Promise<Built> {
   return build({
     ...OPTIONS,
     entryPoints: [entry],
@@ -245,13 +267,13 @@ function bundleLauncher(entry, names, outfile) {
  * Writes the launcher of the single executable. Returns the names of the files that the launcher expects to
  * be embedded.
  */
-export async function bundleSingle(folder, outfile) {
+export async function bundleSingle(folder: string, outfile: string): Promise<string[]> {
   const names = readdirSync(folder).filter((name) => /^\w+-[\da-f]+\.js$/.test(name));
   await bundleLauncher('bin/launchers/single.ts', names, outfile);
   return names;
 }
 
-function bundleLibrary(outdir) {
+function bundleLibrary(outdir: string): Promise<Built> {
   const chunkNames = 'chunks/[name]-[hash]';
   return build({
     ...OPTIONS,
@@ -264,12 +286,12 @@ function bundleLibrary(outdir) {
 }
 
 /** Returns the package folder in node_modules that contains an input file. */
-function packageOf(input) {
+function packageOf(input: string): string | undefined {
   return /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input)?.[1];
 }
 
 /** Returns the licence texts of the bundled packages. */
-function notices(inputs) {
+function notices(inputs: readonly string[]): string[] {
   const folders = [...new Set(inputs.map(packageOf).filter((folder) => folder !== undefined))].sort();
   return folders.map((folder) => {
     const path = join(ROOT, folder);
@@ -281,7 +303,7 @@ function notices(inputs) {
 }
 
 /** Writes all bundles under `outdir`, and returns the licence texts of the bundled packages. */
-export async function bundleAll(outdir) {
+export async function bundleAll(outdir: string): Promise<string> {
   const built = [...(await bundleCommand(outdir)), await bundleLibrary(outdir), await bundlePage(outdir)];
   const texts = notices(built.flatMap(({ metafile }) => Object.keys(metafile.inputs)));
   return `The files below this folder contain code of these packages.\n\n${texts.join(`\n${'-'.repeat(78)}\n\n`)}`;

@@ -1,5 +1,5 @@
 import { relative, resolve } from 'node:path';
-import { ROOT } from './project.mjs';
+import { ROOT } from '../lib/project.ts';
 
 /** These suites and projects run only the sources. `test/tidy/needs-build.test.ts` keeps that true. */
 const SOURCES_ONLY =
@@ -7,10 +7,11 @@ const SOURCES_ONLY =
 const TAKES_VALUE = /^(?:-t|--testNamePattern|--reporter|--bail)$/;
 
 /** False if these arguments of vitest select only tests that do not use dist/. */
-export function needsBuild(args) {
+export function needsBuild(args: readonly string[]): boolean {
   const selectors = args
     .filter(
-      (word, at) => word.startsWith('--project') || !(word.startsWith('-') || TAKES_VALUE.test(args[at - 1])),
+      (word, at) =>
+        word.startsWith('--project') || !(word.startsWith('-') || TAKES_VALUE.test(args[at - 1] ?? '')),
     )
     .map((word) => relative(ROOT, resolve(ROOT, word)));
   return selectors.length === 0 || !selectors.every((word) => SOURCES_ONLY.test(word));

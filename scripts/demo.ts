@@ -6,15 +6,17 @@
  * Exits with 0 if every expectation was met.
  */
 import { Resolver } from 'node:dns/promises';
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { agent, DemoProcesses, installed, output, streamed } from './demo/processes.mjs';
-import { Show } from './demo/show.mjs';
-import { digCommand, freeAddress, PORTS } from './lib/addresses.mjs';
-import { AGENT, buildIfStale, installIfNeeded, main } from './lib/project.mjs';
+import { agent, DemoProcesses, installed, output, streamed } from './demo/processes.ts';
+import { Show } from './demo/show.ts';
+import { digCommand, freeAddress, PORTS } from './lib/addresses.ts';
+import { AGENT, buildIfStale, installIfNeeded, main } from './lib/project.ts';
+import { textOf } from './lib/text-of.ts';
 
 const ADDRESS = { alpha: '127.30.0.1', beta: '127.30.0.2', gamma: '127.30.0.3', delta: '127.30.0.4' };
+type NodeName = keyof typeof ADDRESS;
 const ALL_NODES = Object.keys(ADDRESS);
 const NEW_ADDRESS = '127.30.0.5';
 const SEED = ADDRESS.alpha;
@@ -35,7 +37,7 @@ frontend main
 `;
 
 /** The script of the deploy job. The script fails if the load balancer still lists the host. */
-const deployScript = (haproxy) => `#!/bin/sh
+const deployScript = (haproxy: string): string => `#!/bin/sh
 if grep -q "server $SERF_SELF_NAME " '${haproxy}'; then
   echo 'this host still receives traffic'
   exit 1
@@ -43,15 +45,7 @@ fi
 echo "installed $1"
 `;
 
-const rpc = (address) => `${address}:7373`;
-
-function textOf(path) {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
-}
+const rpc = (address: string): string => `${address}:7373`;
 
 /** Creates the state that all parts of the demo share. */
 async function prepare() {
@@ -65,21 +59,23 @@ async function prepare() {
     reload: join(folder, 'reload.sh'),
     conf: join(folder, 'conf'),
     deploy: join(folder, 'deploy.sh'),
-    notices: (name) => join(folder, `${name}.notices`),
+    notices: (name: string) => join(folder, `${name}.notices`),
   };
   writeFileSync(files.hosts, '127.0.0.1\tlocalhost\n');
   writeFileSync(files.haproxy, HAPROXY);
   writeFileSync(files.reload, `#!/bin/sh\necho reload >> '${files.reloads}'\n`);
   chmodSync(files.reload, 0o755);
   writeFileSync(files.deploy, deployScript(files.haproxy), { mode: 0o755 });
-  process.env.PATH = `${process.env.PATH}:/usr/sbin`;
+  process.env['PATH'] = `${process.env['PATH']}:/usr/sbin`;
   const [serf, haproxy] = await Promise.all([installed('serf', 'version'), installed('haproxy', '-v')]);
   const dns = await freeAddress(SEED, PORTS.dns);
   return { folder, dns, files, serf, haproxy, show: new Show(), cast: new DemoProcesses(folder) };
 }
 
+type Stage = Awaited<ReturnType<typeof prepare>>;
+
 /** Returns the arguments that every demo node gets, whether it runs reeve or Serf. */
-function nodeArgs({ files }, name, address, role) {
+function nodeArgs({ files }: Stage, name: string, address: string, role: string): string[] {
   return [
     `-node=${name}`,
     `-bind=${address}`,
@@ -91,7 +87,7 @@ function nodeArgs({ files }, name, address, role) {
   ];
 }
 
-function startReeve(stage, name, address, role, more = []) {
+function startReeve(stage: Stage, name: string, address: string, role: string, more: string[] = []): void {
   stage.show.command(
     `reeve run -node=${name} -bind=${address} -tag role=${role}${address === SEED ? '' : ` -join=${SEED}`}`,
   );
@@ -100,7 +96,7 @@ function startReeve(stage, name, address, role, more = []) {
 }
 
 /** Starts the agent of a web server, with a configuration that declares the deploy job and a health check. */
-function startWithJob(stage, name) {
+function startWithJob(stage: Stage, name: NodeName): void {
   const config = join(stage.folder, `${name}.json`);
   const deploy = { run: stage.files.deploy, drain: true, drain_wait: '100ms', signers: 'none' };
   // The demo runs no real web server, so its check always passes.
@@ -110,7 +106,7 @@ function startWithJob(stage, name) {
 }
 
 /** Installs a recipe for the first node before that node starts, as an administrator would on a new host. */
-async function addRecipe({ show, files }, name, ...options) {
+async function addRecipe({ show, files }: Stage, name: string, ...options: string[]): Promise<void> {
   show.command(`reeve recipe add ${name}`);
   const added = await output(process.execPath, [
     AGENT,
@@ -124,16 +120,16 @@ async function addRecipe({ show, files }, name, ...options) {
   show.output(keeps ?? added);
 }
 
-function startSerf(stage, name, address, role) {
+function startSerf(stage: Stage, name: string, address: string, role: string): void {
   stage.show.command(`serf agent -node=${name} -bind=${address} -tag role=${role} -join=${SEED}`);
   stage.cast.start(name, 'serf', ['agent', ...nodeArgs(stage, name, address, role)]);
 }
 
 /** True if `reeve members` at `address` lists exactly the expected members, given as NAME → status. */
-async function membersAre(expected, address = SEED) {
+async function membersAre(expected: Readonly<Record<string, string>>, address = SEED): Promise<boolean> {
   const listed = await agent(rpc(address), 'members', '-format=json');
   try {
-    const members = JSON.parse(listed).members ?? [];
+    const members: { name: string; status: string }[] = JSON.parse(listed).members ?? [];
     const found = Object.fromEntries(members.map(({ name, status }) => [name, status]));
     const names = Object.keys(expected);
     return names.length === members.length && names.every((name) => found[name] === expected[name]);
@@ -144,15 +140,15 @@ async function membersAre(expected, address = SEED) {
 
 /** Extracts member names: the last column of a hosts file, or the second word of HAProxy's `server` lines. */
 const namesIn = {
-  hosts: (text) =>
+  hosts: (text: string) =>
     text
       .split('\n')
       .filter((line) => line.includes('\t'))
       .map((line) => line.split('\t')[1]),
-  haproxy: (text) => [...text.matchAll(/^\s*server (\S+)/gm)].map(([, name]) => name),
+  haproxy: (text: string) => [...text.matchAll(/^\s*server (\S+)/gm)].map(([, name]) => name),
 };
 
-function lists(stage, file, ...names) {
+function lists(stage: Stage, file: keyof typeof namesIn, ...names: string[]): () => boolean {
   return () => {
     const found = new Set(namesIn[file](textOf(stage.files[file])));
     found.delete('localhost');
@@ -160,13 +156,13 @@ function lists(stage, file, ...names) {
   };
 }
 
-async function showMembers({ show }) {
+async function showMembers({ show }: Stage): Promise<void> {
   show.command(`reeve members -rpc-addr=${rpc(SEED)}`);
   show.output(await agent(rpc(SEED), 'members'));
 }
 
 /** Looks up the web service at the first node's DNS server, and expects the addresses of the named nodes. */
-async function lookUpWeb({ show, dns }, ...names) {
+async function lookUpWeb({ show, dns }: Stage, ...names: NodeName[]): Promise<void> {
   if (dns === 'none')
     return show.line('   The DNS lookup is skipped, because no port is free for the DNS server.');
   const resolver = new Resolver({ timeout: 1_000, tries: 1 });
@@ -178,7 +174,7 @@ async function lookUpWeb({ show, dns }, ...names) {
   show.output(await lookUp());
 }
 
-async function forming(stage) {
+async function forming(stage: Stage): Promise<void> {
   const { show, files, haproxy } = stage;
   show.section('A cluster forms: one load balancer and two web servers');
   show.follow(files.hosts, 'hosts');
@@ -206,7 +202,7 @@ async function forming(stage) {
  * Runs the rolling deploy before the fourth node joins. That node may be a Serf agent, which cannot confirm a drain and
  * would therefore add a fixed wait.
  */
-async function deploying({ show }) {
+async function deploying({ show }: Stage): Promise<void> {
   show.section('A rolling deploy drains one web server at a time');
   const args = ['-tag', 'role=web', '-watch-time=1s', 'deploy', 'v42'];
   show.command(`reeve job run ${args.join(' ')}`);
@@ -219,7 +215,7 @@ async function deploying({ show }) {
   );
 }
 
-async function joining(stage) {
+async function joining(stage: Stage): Promise<void> {
   const { show, serf } = stage;
   show.section(serf ? 'A real Serf agent joins' : 'A fourth agent joins');
   if (serf) startSerf(stage, 'delta', ADDRESS.delta, 'web');
@@ -240,7 +236,7 @@ async function joining(stage) {
   await lookUpWeb(stage, 'beta', 'gamma', 'delta');
 }
 
-async function eventsStep(stage) {
+async function eventsStep(stage: Stage): Promise<void> {
   const { show, files } = stage;
   show.section('One event reaches every node, once');
   show.command(`reeve event -rpc-addr=${rpc(ADDRESS.beta)} released v42`);
@@ -256,7 +252,7 @@ async function eventsStep(stage) {
   );
 }
 
-async function killing(stage) {
+async function killing(stage: Stage): Promise<void> {
   const { show, cast } = stage;
   show.section('One node is killed');
   show.command('kill -9 gamma');
@@ -277,7 +273,7 @@ async function killing(stage) {
   );
 }
 
-async function leaving(stage) {
+async function leaving(stage: Stage): Promise<void> {
   const { show, cast } = stage;
   show.section('One node leaves');
   show.command(`reeve leave -rpc-addr=${rpc(ADDRESS.beta)}`);
@@ -295,7 +291,7 @@ async function leaving(stage) {
   await showMembers(stage);
 }
 
-async function returning(stage) {
+async function returning(stage: Stage): Promise<void> {
   const { show, files } = stage;
   show.section('The node rejoins at another address');
   startReeve(stage, 'beta', NEW_ADDRESS, 'web');
@@ -317,7 +313,7 @@ async function returning(stage) {
   show.output(await output('serf', ['members', `-rpc-addr=${rpc(ADDRESS.delta)}`]));
   await show.expect('the real serf lists the same members', HEALED_S, async () => {
     const listed = await output('serf', ['members', `-rpc-addr=${rpc(ADDRESS.delta)}`]);
-    const seen = (name, address, status) =>
+    const seen = (name: string, address: string, status: string): boolean =>
       new RegExp(`^${name}\\s+${address}:7946\\s+${status}\\b`, 'm').test(listed);
     return (
       seen('alpha', ADDRESS.alpha, 'alive') &&
@@ -328,7 +324,7 @@ async function returning(stage) {
 }
 
 /** Prints each expectation with its result and duration. Returns the exit code. */
-function summarise({ show, cast, files, serf, haproxy }) {
+function summarise({ show, cast, files, serf, haproxy }: Stage): number {
   const failed = show.results.filter(({ met }) => !met);
   show.section('Summary');
   const width = Math.max(...show.results.map(({ title }) => title.length));
@@ -360,7 +356,7 @@ await main(async () => {
     );
   }
   const stage = await prepare();
-  const interrupted = new Promise((resolve) => {
+  const interrupted = new Promise<number>((resolve) => {
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => resolve(130));
   });
   const play = async () => {

@@ -1,5 +1,7 @@
-import { readFileSync, unwatchFile, watchFile } from 'node:fs';
+import { unwatchFile, watchFile } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import { diff } from 'node:util';
+import { textOf } from '../lib/text-of.ts';
 
 const POLL_MS = 200;
 const WATCH_MS = 100;
@@ -7,80 +9,56 @@ const WATCH_MS = 100;
 const COLOURS = { bold: 1, dim: 2, red: 31, green: 32, cyan: 36 };
 
 /** Returns a line diff: removed lines start with `-`, and added lines with `+`. */
-function difference(before, after) {
-  const a = before.split('\n');
-  const b = after.split('\n');
-  // Compute the longest common subsequence. Quadratic cost is fine, because the files have a few dozen lines.
-  const longest = Array.from({ length: a.length + 1 }, () => new Array(b.length + 1).fill(0));
-  for (let i = a.length - 1; i >= 0; i -= 1) {
-    for (let j = b.length - 1; j >= 0; j -= 1) {
-      longest[i][j] =
-        a[i] === b[j] ? longest[i + 1][j + 1] + 1 : Math.max(longest[i + 1][j], longest[i][j + 1]);
-    }
-  }
-  const lines = [];
-  for (let i = 0, j = 0; i < a.length || j < b.length;) {
-    if (i < a.length && j < b.length && a[i] === b[j]) {
-      i += 1;
-      j += 1;
-    } else if (j >= b.length || (i < a.length && longest[i + 1][j] >= longest[i][j + 1])) {
-      lines.push(`- ${a[i]}`);
-      i += 1;
-    } else {
-      lines.push(`+ ${b[j]}`);
-      j += 1;
-    }
-  }
-  return lines;
+function difference(before: string, after: string): string[] {
+  const signs = new Map([
+    [-1, '+'],
+    [1, '-'],
+  ]);
+  return diff(before.split('\n'), after.split('\n')).flatMap(([operation, line]) =>
+    signs.has(operation) ? [`${signs.get(operation)} ${line}`] : [],
+  );
 }
 
 /** Prints the demo: sections, commands, file changes, and expectations with their durations. */
 export class Show {
   #began = performance.now();
   #sectionBegan = this.#began;
-  #coloured = process.stdout.isTTY === true && process.env.NO_COLOR === undefined;
-  #watched = [];
+  #coloured = process.stdout.isTTY === true && process.env['NO_COLOR'] === undefined;
+  readonly #watched: string[] = [];
   /** Every expectation so far: its title, whether it was met, and after how many seconds. */
-  results = [];
+  readonly results: { readonly title: string; readonly met: boolean; readonly seconds: number }[] = [];
 
-  paint(colour, text) {
+  paint(colour: keyof typeof COLOURS, text: string): string {
     return this.#coloured ? `\u001b[${COLOURS[colour]}m${text}\u001b[0m` : text;
   }
 
-  seconds() {
+  seconds(): number {
     return (performance.now() - this.#began) / 1000;
   }
 
-  line(text = '') {
+  line(text = ''): void {
     process.stdout.write(`${text}\n`);
   }
 
-  section(title) {
+  section(title: string): void {
     this.#sectionBegan = performance.now();
     this.line();
     this.line(this.paint('bold', `== ${title}`));
   }
 
-  command(text) {
+  command(text: string): void {
     this.line(this.paint('cyan', `   $ ${text}`));
   }
 
-  output(text) {
+  output(text: string): void {
     for (const line of text.trimEnd().split('\n')) this.line(`     ${line}`);
   }
 
   /** Prints every later change to a file. */
-  follow(path, name) {
-    const read = () => {
-      try {
-        return readFileSync(path, 'utf8');
-      } catch {
-        return '';
-      }
-    };
-    let shown = read();
+  follow(path: string, name: string): void {
+    let shown = textOf(path);
     watchFile(path, { interval: WATCH_MS }, () => {
-      const text = read();
+      const text = textOf(path);
       if (text === shown) return;
       this.line(this.paint('dim', `   ${this.seconds().toFixed(1).padStart(5)} s  ${name} changes`));
       for (const change of difference(shown, text)) {
@@ -92,7 +70,7 @@ export class Show {
   }
 
   /** Waits up to `limitS` seconds for `holds` to be true, and prints the time since the section began. */
-  async expect(title, limitS, holds) {
+  async expect(title: string, limitS: number, holds: () => boolean | Promise<boolean>): Promise<void> {
     const deadline = performance.now() + limitS * 1000;
     let met = await holds();
     while (!met && performance.now() < deadline) {
@@ -109,7 +87,7 @@ export class Show {
     );
   }
 
-  close() {
+  close(): void {
     for (const path of this.#watched) unwatchFile(path);
   }
 }

@@ -1,17 +1,21 @@
 /** What `npm start` prints: the agent's log, a welcome, and the effects of each event. */
-import { readFileSync } from 'node:fs';
+
 import { relative } from 'node:path';
 import { createInterface } from 'node:readline';
-import { digCommand, PORTS } from '../lib/addresses.mjs';
-import { ROOT } from '../lib/project.mjs';
+import type { Readable } from 'node:stream';
+import { digCommand, PORTS } from '../lib/addresses.ts';
+import { ROOT } from '../lib/project.ts';
+import { textOf } from '../lib/text-of.ts';
+import type { Trial } from './prepare.ts';
 
 const POLL_MS = 100;
 
-const isOn = (address) => address !== '' && address !== 'none';
-const print = (lines) => process.stdout.write(lines.map((line) => `${line}\n`).join(''));
+const isOn = (address: string): boolean => address !== '' && address !== 'none';
+const print = (lines: readonly string[]): boolean =>
+  process.stdout.write(lines.map((line) => `${line}\n`).join(''));
 
 /** Prints the agent's output. Its banner names Serf for scripts that parse it, which would only confuse a new user. */
-export function printLog(input) {
+export function printLog(input: Readable): void {
   // After the terminal has closed, this process must keep running until the agent has left the cluster.
   process.stdout.on('error', () => undefined);
   createInterface({ input }).on('line', (line) => {
@@ -20,7 +24,7 @@ export function printLog(input) {
   });
 }
 
-export function printWelcome({ settings, handler }, pid, domain = 'reeve') {
+export function printWelcome({ settings, handler }: Trial, pid: number, domain = 'reeve'): void {
   const { node_name: name, rpc_addr: rpc, http_addr: http, dns_addr: dns } = settings;
   const address = isOn(rpc) ? rpc : `unix:${settings.rpc_socket}`;
   const flag = address === `127.0.0.1:${PORTS.rpc}` ? '' : ` -rpc-addr=${address}`;
@@ -29,7 +33,7 @@ export function printWelcome({ settings, handler }, pid, domain = 'reeve') {
     [`npx reeve members${flag}`, 'list the members'],
     [`npx reeve event${flag} hello world`, 'run the handlers'],
     [`kill -9 ${pid}`, 'crash this agent'],
-  ];
+  ] as const;
   const width = Math.max(...commands.map(([command]) => command.length));
   print([
     `Agent ${name} is running; Ctrl-C stops it. In another terminal, try:`,
@@ -41,16 +45,8 @@ export function printWelcome({ settings, handler }, pid, domain = 'reeve') {
   ]);
 }
 
-function textOf(path) {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
-}
-
 /** Returns a function that calls `show` if the file has changed since the last call. */
-function changesOf(path, show) {
+function changesOf(path: string, show: (before: string, after: string) => void): () => void {
   let shown = textOf(path);
   return () => {
     const text = textOf(path);
@@ -59,9 +55,11 @@ function changesOf(path, show) {
   };
 }
 
-function printDiff(path, before, after) {
-  const [old, now] = [before, after].map((text) => text.split('\n'));
-  const only = (lines, others) => lines.filter((line) => !others.includes(line)).map((line) => line.trim());
+function printDiff(path: string, before: string, after: string): void {
+  const old = before.split('\n');
+  const now = after.split('\n');
+  const only = (lines: string[], others: string[]): string[] =>
+    lines.filter((line) => !others.includes(line)).map((line) => line.trim());
   print([
     `${relative(ROOT, path)}:`,
     ...only(old, now).map((line) => `  - ${line}`),
@@ -70,7 +68,7 @@ function printDiff(path, before, after) {
 }
 
 /** Notes the files' contents. Returns a function that starts to print the handler's output and the files' changes since then. */
-export function follower({ events, rendered }) {
+export function follower({ events, rendered }: Trial): () => void {
   const polls = [
     changesOf(events, (before, after) => process.stdout.write(after.slice(before.length))),
     ...rendered.map((path) => changesOf(path, (before, after) => printDiff(path, before, after))),

@@ -20,9 +20,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { bundleAll } from './lib/bundle.mjs';
-import { compile } from './lib/compile.mjs';
-import { isRunning, withLock } from './lib/lock.mjs';
+import { bundleAll } from './lib/bundle.ts';
+import { compile } from './lib/compile.ts';
+import { isRunning, withLock } from './lib/lock.ts';
 import {
   AGENT,
   BUILD_LOCK,
@@ -33,15 +33,15 @@ import {
   linkCommands,
   main,
   ROOT,
-} from './lib/project.mjs';
-import { bundleSbom } from './lib/sbom.mjs';
-import { checkTypes, writeDeclarations } from './lib/types.mjs';
+} from './lib/project.ts';
+import { bundleSbom } from './lib/sbom.ts';
+import { checkTypes, writeDeclarations } from './lib/types.ts';
 
 const DIST = join(ROOT, 'dist');
 /** Staging folders are siblings of dist/, so that relative paths in source maps stay valid after the move. */
 const STAGE_PREFIX = '.build-';
 
-function filesBelow(folder) {
+function filesBelow(folder: string): string[] {
   if (!existsSync(folder)) return [];
   return readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name);
@@ -50,14 +50,14 @@ function filesBelow(folder) {
 }
 
 /** Removes staging folders left by build processes that are no longer running. */
-function sweep() {
+function sweep(): void {
   for (const name of readdirSync(ROOT)) {
     const pid = name.startsWith(STAGE_PREFIX) ? Number(name.slice(STAGE_PREFIX.length)) : Number.NaN;
     if (Number.isInteger(pid) && !isRunning(pid)) rmSync(join(ROOT, name), { recursive: true, force: true });
   }
 }
 
-function install(staged, target) {
+function install(staged: string, target: string): void {
   if (existsSync(target) && readFileSync(staged).equals(readFileSync(target))) {
     if ((statSync(staged).mode & 0o777) === (statSync(target).mode & 0o777)) return;
   }
@@ -65,14 +65,14 @@ function install(staged, target) {
   renameSync(staged, target);
 }
 
-function removeEmptyFolders(folder) {
+function removeEmptyFolders(folder: string): void {
   for (const entry of readdirSync(folder, { withFileTypes: true })) {
     if (entry.isDirectory()) removeEmptyFolders(join(folder, entry.name));
   }
   if (folder !== DIST && readdirSync(folder).length === 0) rmdirSync(folder);
 }
 
-function publish(stage) {
+function publish(stage: string): void {
   const staged = filesBelow(stage).map((path) => relative(stage, path));
   const command = relative(DIST, AGENT);
   // Move the command's file into dist/ last, so that all imported files already exist.
@@ -84,9 +84,9 @@ function publish(stage) {
 }
 
 const needsTypes = !process.argv.includes('--types-optional');
-const isSkipped = () => process.argv.includes('--if-stale') && !buildNeeded({ needsTypes });
+const isSkipped = (): boolean => process.argv.includes('--if-stale') && !buildNeeded({ needsTypes });
 
-async function build() {
+async function build(): Promise<void> {
   // Another build may have finished while this process was waiting for the lock.
   if (isSkipped()) return;
   const began = new Date();

@@ -1,27 +1,28 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { codeOf } from '../../src/system/errors.ts';
 
 const RETRY_MS = 100;
 const WAIT_NOTICE_MS = 3_000;
 const TIMEOUT_MS = 10 * 60_000;
 
 /** True while a process with this id exists, whoever owns it. */
-export function isRunning(pid) {
+export function isRunning(pid: number): boolean {
   try {
     process.kill(pid, 0);
     return true;
   } catch (error) {
-    return error.code === 'EPERM';
+    return codeOf(error) === 'EPERM';
   }
 }
 
 /** Returns the PID in a lock file: undefined if the file is missing, or NaN if the PID is not written yet. */
-function holderOf(path) {
+function holderOf(path: string): number | undefined {
   try {
     return Number.parseInt(readFileSync(path, 'utf8'), 10);
   } catch (error) {
-    if (error.code === 'ENOENT') return undefined;
+    if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
   }
 }
@@ -30,7 +31,7 @@ function holderOf(path) {
  * Runs `work` while holding an exclusive lock file, so that builds or installs can safely be started from two terminals
  * at once. If the process that holds the lock has died, the lock is taken over.
  */
-export async function withLock(path, work) {
+export async function withLock<T>(path: string, work: () => Promise<T>): Promise<T> {
   mkdirSync(dirname(path), { recursive: true });
   const began = Date.now();
   let hasWarned = false;
@@ -39,10 +40,10 @@ export async function withLock(path, work) {
       writeFileSync(path, `${process.pid}\n`, { flag: 'wx' });
       break;
     } catch (error) {
-      if (error.code !== 'EEXIST') throw error;
+      if (codeOf(error) !== 'EEXIST') throw error;
     }
     const holder = holderOf(path);
-    if (Number.isInteger(holder) && !isRunning(holder)) rmSync(path, { force: true });
+    if (holder !== undefined && Number.isInteger(holder) && !isRunning(holder)) rmSync(path, { force: true });
     else {
       const waitedMs = Date.now() - began;
       if (waitedMs > TIMEOUT_MS) throw new Error(`${path} is still held by process ${holder}`);

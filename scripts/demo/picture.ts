@@ -1,12 +1,12 @@
 /**
- * `node scripts/demo/picture.mjs`: runs the demo and renders its output as an animation in docs/demo.svg. The animation
+ * `node scripts/demo/picture.ts`: runs the demo and renders its output as an animation in docs/demo.svg. The animation
  * needs no player: a mask reveals the lines one at a time, and then the text scrolls upwards as in a terminal.
  */
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { ROOT } from '../lib/project.mjs';
+import { ROOT } from '../lib/project.ts';
 
 const COLUMNS = 104;
 const ROWS = 26;
@@ -31,17 +31,23 @@ const KINDS = [
   ['added', /^ {10}\+/],
   ['removed', /^ {10}-/],
   ['quiet', /^ {2,}[\d.]+ s /],
-];
+] as const;
 
-const escaped = (text) => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
+interface Line {
+  readonly text: string;
+  readonly at: number;
+}
+
+const escaped = (text: string): string =>
+  text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
 /** Runs the demo and returns its output lines with their times in seconds. */
-async function play() {
-  const demo = spawn(process.execPath, [join(ROOT, 'scripts/demo.mjs')], {
+async function play(): Promise<Line[]> {
+  const demo = spawn(process.execPath, [join(ROOT, 'scripts/demo.ts')], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = new Promise((resolve) => demo.once('close', resolve));
-  const lines = [];
+  const lines: Line[] = [];
   const began = performance.now();
   for await (const text of createInterface({ input: demo.stdout })) {
     process.stdout.write(`${text}\n`);
@@ -51,7 +57,7 @@ async function play() {
   return lines;
 }
 
-function draw(lines) {
+function draw(lines: readonly Line[]): string {
   const shown = lines.slice(lines.findIndex(({ text }) => text.startsWith('== ')));
   let clock = 0;
   let before = shown[0]?.at ?? 0;
@@ -61,9 +67,9 @@ function draw(lines) {
     return clock;
   });
   const whole = clock + LAST_S;
-  const rolled = (count) => `transform:translateY(${Math.min(0, ROWS - count) * ROW}px)`;
-  const fallen = (count) => `transform:translateY(${count * ROW}px)`;
-  const frames = (place) =>
+  const rolled = (count: number): string => `transform:translateY(${Math.min(0, ROWS - count) * ROW}px)`;
+  const fallen = (count: number): string => `transform:translateY(${count * ROW}px)`;
+  const frames = (place: (count: number) => string): string =>
     times.map((at, index) => `${((at / whole) * 100).toFixed(2)}%{${place(index + 1)}}`).join('');
   const rows = shown.map(({ text }, index) => {
     const kind = KINDS.find(([, pattern]) => pattern.test(text))?.[0];

@@ -6,8 +6,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { constants, gzipSync } from 'node:zlib';
-import { build } from 'esbuild';
-import { ROOT } from './project.mjs';
+import { build, type Metafile } from 'esbuild';
+import { ROOT } from './project.ts';
 
 const HTML = 'src/servers/ui/index.html';
 
@@ -15,9 +15,11 @@ const HTML = 'src/servers/ui/index.html';
 const COMPRESSED = /\.woff2$/;
 
 /** Writes the web UI under `outdir`, and returns esbuild's metadata about its inputs. */
-export async function bundlePage(outdir) {
+export async function bundlePage(outdir: string): Promise<{ readonly metafile: Metafile }> {
   const html = readFileSync(join(ROOT, HTML), 'utf8');
-  const sources = [...new Set([...html.matchAll(/"(src\/servers\/ui\/[^"]+)"/g)].map(([, path]) => path))];
+  const sources = [
+    ...new Set([...html.matchAll(/"(src\/servers\/ui\/[^"]+)"/g)].map(([, path = '']) => path)),
+  ];
   if (sources.length === 0)
     throw new Error(`${HTML} names no file below src/servers/ui, so the web UI would be empty`);
   const page = join(outdir, 'page');
@@ -43,7 +45,7 @@ export async function bundlePage(outdir) {
   const names = new Map(
     Object.entries(built.metafile.outputs).flatMap(([path, { entryPoint, inputs }]) => {
       const source = entryPoint ?? Object.keys(inputs)[0];
-      return source === undefined ? [] : [[source, relative(page, join(ROOT, path))]];
+      return source === undefined ? [] : [[source, relative(page, join(ROOT, path))] as const];
     }),
   );
   const linked = html.replace(/"(src\/servers\/ui\/[^"]+)"/g, (_, path) => {

@@ -1,5 +1,5 @@
 /** `npm run sim -- NAME`: runs one of the simulator's development tools. */
-import { dispatch } from './lib/dispatch.mjs';
+import { dispatch } from './lib/dispatch.ts';
 
 const TOOLS = {
   replay: {

@@ -4,33 +4,37 @@
  */
 import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { main, ROOT, run } from './lib/project.mjs';
+import { main, ROOT, run } from './lib/project.ts';
 
 const REPORT = join(ROOT, 'coverage');
-const MEASURES = ['functions', 'lines', 'branches'];
+const MEASURES = ['functions', 'lines', 'branches'] as const;
 /** The part of a file's path that names its row: the layer, or the feature. */
 const FOLDER = /^src\/(?:features\/)?[^/]+(?=\/)/;
 
-function row(name, cells) {
+type Coverage = Record<(typeof MEASURES)[number], { readonly total: number; readonly covered: number }>;
+/** The coverage of each file, by its path. */
+type Summary = { readonly total: Coverage } & Record<string, Coverage>;
+
+function row(name: string, cells: readonly string[]): string {
   return name.padEnd(26) + cells.map((cell) => cell.padStart(15)).join('');
 }
 
-function percentages(files) {
+function percentages(files: readonly Coverage[]): string[] {
   return MEASURES.map((measure) => {
-    const sum = (field) => files.reduce((count, file) => count + file[measure][field], 0);
+    const sum = (field: 'total' | 'covered'): number =>
+      files.reduce((count, file) => count + file[measure][field], 0);
     return sum('total') === 0 ? '-' : ((100 * sum('covered')) / sum('total')).toFixed(1);
   });
 }
 
-function table({ total, ...files }) {
-  const folders = new Map();
-  for (const path of Object.keys(files).sort()) {
+function table({ total, ...files }: Summary): string {
+  const folders = new Map<string, Coverage[]>();
+  for (const [path, file] of Object.entries(files).sort(([a], [b]) => Number(a > b) - Number(a < b))) {
     const [folder] = FOLDER.exec(relative(ROOT, path)) ?? [];
-    if (folder !== undefined && files[path].lines.total > 0)
-      folders.set(folder, [...(folders.get(folder) ?? []), files[path]]);
+    if (folder !== undefined && file.lines.total > 0) folders.getOrInsert(folder, []).push(file);
   }
   const headings = MEASURES.map((measure) => `${measure} (%)`);
-  const rows = [...folders, ['all', [total]]].map(([name, parts]) => row(name, percentages(parts)));
+  const rows = [...folders.set('all', [total])].map(([name, parts]) => row(name, percentages(parts)));
   return [row('folder', headings), ...rows].join('\n');
 }
 
@@ -41,4 +45,5 @@ await main(async () => {
   if (code !== 0) return code;
   const summary = JSON.parse(readFileSync(join(REPORT, 'coverage-summary.json'), 'utf8'));
   process.stdout.write(`${table(summary)}\n\nReport by file and line: ${join(REPORT, 'index.html')}\n`);
+  return 0;
 });
