@@ -22,7 +22,7 @@ const JOIN_FAILED: HealthProblem = {
   next: "repeat 'reeve join'; to start a new cluster instead, run 'reeve init'",
 };
 
-function aloneProblems({ hasFailedJoin, formerName, hasLostPeers }: JoinState): HealthProblem[] {
+function aloneProblems({ hasFailedJoin, formerName, hasLostPeers }: SavedJoinHistory): HealthProblem[] {
   if (hasFailedJoin) return [JOIN_FAILED];
   if (formerName === undefined && hasLostPeers) {
     const text = 'this node is alone: it is set up for a cluster, but its saved peers are missing';
@@ -36,7 +36,7 @@ function aloneProblems({ hasFailedJoin, formerName, hasLostPeers }: JoinState): 
 }
 
 /** What an agent without peers remembers across restarts. */
-interface JoinState {
+interface SavedJoinHistory {
   readonly hasFailedJoin: boolean;
   readonly formerName: string | undefined;
   readonly hasLostPeers: boolean;
@@ -45,7 +45,10 @@ interface JoinState {
 }
 
 /** The agent's part of `init`, `token` and `join TOKEN`. `state` is undefined without a state directory. */
-export function tokenJoinFeature({ cluster, random, topics }: FeatureHost, state: JoinState | undefined) {
+export function tokenJoinFeature(
+  { cluster, random, topics }: FeatureHost,
+  state: SavedJoinHistory | undefined,
+) {
   const requests = topics.requests(TOPICS);
   requests.serve('dial', () => ({}));
   requests.serve('dial-back', async (from) => {

@@ -4,7 +4,7 @@ import { shuffle } from '../../base/random.ts';
 import { isReeve } from '../../swim/members/versions.ts';
 import type { PreviousNode } from '../config.ts';
 import type { SerfContext } from '../context.ts';
-import type { RememberedFailures } from '../members/remembered.ts';
+import type { SnapshotFailures } from '../members/snapshot-failures.ts';
 import type { SerfMemberView } from '../members/table.ts';
 import type { ReconnectTargets } from './reconnect-targets.ts';
 
@@ -22,7 +22,7 @@ const DELIVERIES = 3;
 export interface MoveAnnouncerParts {
   readonly table: SerfMemberView;
   readonly reconnectTargets: Pick<ReconnectTargets, 'all'>;
-  readonly remembered: Pick<RememberedFailures, 'isDormant'>;
+  readonly remembered: Pick<SnapshotFailures, 'isDormant'>;
 }
 
 /**

@@ -2,7 +2,7 @@ import { hostPort, ipText } from '../../base/address.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import type { JoinTarget, PeerState } from '../../swim/delegate.ts';
 import type { PreviousNode } from '../config.ts';
-import type { Departure } from '../members/departures.ts';
+import type { Departure } from '../members/leave-kinds.ts';
 import { listsKnownMember } from './cluster-outline.ts';
 import { outlineOf } from './peer-outline.ts';
 

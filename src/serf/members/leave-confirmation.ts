@@ -3,7 +3,7 @@ import type { Millis, OperationId } from '../../base/machine.ts';
 import { shuffle } from '../../base/random.ts';
 import type { PreviousNode } from '../config.ts';
 import type { SerfContext } from '../context.ts';
-import type { Roster } from './roster.ts';
+import type { Roster } from './roster/roster.ts';
 import type { SerfMemberView } from './table.ts';
 
 /** Several peers are tried at once, because some may have failed without this node's knowledge. */

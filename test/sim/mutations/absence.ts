@@ -11,7 +11,7 @@ export const ABSENCE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'absence: a restart forgets the members that have not returned',
     scenarios: 'absence',
-    file: 'src/serf/members/roster.ts',
+    file: 'src/serf/members/roster/roster.ts',
     from: 'restore(facts, now - absentMs);',
     to: '',
   },

@@ -12,11 +12,11 @@ import { MoveAnnouncer, type MoveAnnouncerParts } from '../../../src/serf/join/m
 import { Reconnector } from '../../../src/serf/join/reconnect.ts';
 import { ReconnectTargets } from '../../../src/serf/join/reconnect-targets.ts';
 import { SavedPeers } from '../../../src/serf/join/saved-peers.ts';
-import { readAbsence } from '../../../src/serf/members/absences.ts';
-import { AbsentMembers, type RosterParts } from '../../../src/serf/members/absent-members.ts';
-import type { Departures } from '../../../src/serf/members/departures.ts';
+import type { LeaveKinds } from '../../../src/serf/members/leave-kinds.ts';
 import { PrunedMembers } from '../../../src/serf/members/pruned.ts';
-import { RosterSaver } from '../../../src/serf/members/roster-saver.ts';
+import { readAbsence } from '../../../src/serf/members/roster/entries.ts';
+import { ExpectedBack, type RosterParts } from '../../../src/serf/members/roster/expected-back.ts';
+import { RosterSaver } from '../../../src/serf/members/roster/saver.ts';
 import { memberInfo, type SerfMemberRow, SerfMembers } from '../../../src/serf/members/table.ts';
 import {
   keyRequestCodec,
@@ -99,10 +99,10 @@ const TABLES: [what: string, capacity: number, create: () => Table][] = [
     'removed members',
     2_048,
     () => {
-      const absent = new AbsentMembers({
+      const absent = new ExpectedBack({
         context: bench().context,
         table: new SerfMembers(1),
-        departures: () => ({ leaveLTime: () => 1 }) as unknown as Departures,
+        departures: () => ({ leaveLTime: () => 1 }) as unknown as LeaveKinds,
         saveSoon() {},
         discard() {},
       });
@@ -346,7 +346,7 @@ it('a node filter is checked for an impossible length only if the length is comp
 
 it.each([60_000, 60_001])('the roster of %i members is saved within ten minutes', (size) => {
   const { context } = bench({ peerStore: { ...PEER_STORE, saveRoster() {} } });
-  new RosterSaver({ context, table: { size } } as RosterParts, {} as AbsentMembers, () => false).saveSoon(0);
+  new RosterSaver({ context, table: { size } } as RosterParts, {} as ExpectedBack, () => false).saveSoon(0);
   expect(context.deadlines.next()).toBe(600_000);
 });
 

@@ -95,6 +95,17 @@ it.each([
   expect([taken(), on.log]).toEqual([[], []]);
 });
 
+it('does not take a cluster for its own because a live member there has its name', () => {
+  const { events, receive, taken } = node();
+  const slots = [{ ltime: 7, events: [{}] }];
+  const namesake = { state: 0, facts: { name: 'me', address: { ip: '192.0.2.99', port: 7946 } } };
+  const peer = { eventLTime: 8, events: slots, statusLTimes: new Map([['me', 1]]) };
+  events.missed.syncing(10_000, peer, events.minTime, [namesake]);
+  events.ignoreBefore(8);
+  receive(7);
+  expect(taken()).toEqual([]);
+});
+
 /** Starts a node whose previous run has received one event at each time up to 4, and has then written these lines. */
 function afterStop(linesOf = (line: string) => [line]) {
   const before = node({});

@@ -1,6 +1,6 @@
 import { EPHEMERAL_TAG } from '../../../../src/events/ephemeral.ts';
 import type { SavedRoster } from '../../../../src/serf/config.ts';
-import { Roster } from '../../../../src/serf/members/roster.ts';
+import { Roster } from '../../../../src/serf/members/roster/roster.ts';
 import { MemberStatuses } from '../../../../src/serf/members/statuses.ts';
 import { SerfMembers } from '../../../../src/serf/members/table.ts';
 import type {

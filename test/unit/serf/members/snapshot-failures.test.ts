@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { RememberedFailure } from '../../../../src/serf/config.ts';
-import { RememberedFailures } from '../../../../src/serf/members/remembered.ts';
+import { SnapshotFailures } from '../../../../src/serf/members/snapshot-failures.ts';
 import { infoOf } from '../../../../src/serf/members/table.ts';
 import { type BenchOptions, facts } from '../../../support/machines/serf-parts.ts';
 import { CLOCK, departure, peerState, RECONNECT_MS, steppedNode, WEB } from './stepped-node.ts';
@@ -15,7 +15,7 @@ function started(fields: Partial<RememberedFailure> = {}, options: BenchOptions 
     ...options,
   });
   const [add, failedState] = [vi.fn(), vi.fn()];
-  const remembered = new RememberedFailures(node.context, {
+  const remembered = new SnapshotFailures(node.context, {
     table: node.table,
     reconnectTargets: { add },
     recorder: { failedState },

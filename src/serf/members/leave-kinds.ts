@@ -31,7 +31,7 @@ interface Entry {
  * Remembers the kind of each member's last leave until the tombstone timeout (docs/protocol/departures.md). The entries
  * are separate from the member table, which lacks pruned members and those that left before this node started.
  */
-export class Departures {
+export class LeaveKinds {
   readonly #context: SerfContext;
   readonly #members: SerfMemberView;
   readonly #entries = new Map<string, Entry>();

@@ -1,11 +1,11 @@
-import { hostPort } from '../../base/address.ts';
-import { laterOf } from '../../base/lamport-time.ts';
-import type { Millis } from '../../base/machine.ts';
-import { isAllowed } from '../../swim/members/admission.ts';
-import type { PushPullState, SharedAbsence, SharedRoster } from '../messages.ts';
-import { type Absence, ageOf, combine, isCovered, readAbsence, timeOf } from './absences.ts';
-import { type AbsentMembers, MAX_REMOVED, type RosterParts } from './absent-members.ts';
-import { MAX_NAME_CHARS } from './departures.ts';
+import { hostPort } from '../../../base/address.ts';
+import { laterOf } from '../../../base/lamport-time.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { isAllowed } from '../../../swim/members/admission.ts';
+import type { PushPullState, SharedAbsence, SharedRoster } from '../../messages.ts';
+import { MAX_NAME_CHARS } from '../leave-kinds.ts';
+import { type Absence, ageOf, combine, isCovered, readAbsence, timeOf } from './entries.ts';
+import { type ExpectedBack, MAX_REMOVED, type RosterParts } from './expected-back.ts';
 
 /** Bounds a push/pull, and the entries that peers can add. */
 const MAX_SHARED_ABSENCES = 1024;
@@ -13,7 +13,7 @@ const MAX_SHARED_ABSENCES = 1024;
 /** Sends and merges rosters in push/pulls, and tracks which absences the peers have confirmed. */
 export class RosterExchange {
   readonly #parts: RosterParts;
-  readonly #absent: AbsentMembers;
+  readonly #absent: ExpectedBack;
   /** When the previous run last saved its roster. */
   #previousSaveAt: Millis = Number.NEGATIVE_INFINITY;
   /** Since when this node, or a peer whose complete roster it has merged, has followed the cluster without a break. */
@@ -23,7 +23,7 @@ export class RosterExchange {
   /** The members from before a change of the key. They are not shared until a peer shows that the cluster is the same. */
   #unproven: readonly string[] = [];
 
-  constructor(parts: RosterParts, absent: AbsentMembers) {
+  constructor(parts: RosterParts, absent: ExpectedBack) {
     this.#absent = absent;
     this.#parts = parts;
   }

@@ -1,24 +1,24 @@
-import { hostPort, ipBytes, ipText } from '../../base/address.ts';
-import { NO_BYTES } from '../../base/bytes.ts';
-import type { Millis } from '../../base/machine.ts';
-import type { AbsenceEvidence } from '../../events/absence.ts';
-import { isEphemeral } from '../../events/ephemeral.ts';
-import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
-import type { MemberFacts } from '../../swim/delegate.ts';
-import type { SerfContext } from '../context.ts';
-import type { PushPullState, SharedRoster } from '../messages.ts';
-import { AbsentMembers } from './absent-members.ts';
-import type { Departures } from './departures.ts';
-import { RosterExchange } from './roster-exchange.ts';
-import { RosterSaver } from './roster-saver.ts';
-import type { SerfMemberView } from './table.ts';
+import { hostPort, ipBytes, ipText } from '../../../base/address.ts';
+import { NO_BYTES } from '../../../base/bytes.ts';
+import type { Millis } from '../../../base/machine.ts';
+import type { AbsenceEvidence } from '../../../events/absence.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
+import type { ClusterEvent, MemberInfo } from '../../../events/event.ts';
+import type { MemberFacts } from '../../../swim/delegate.ts';
+import type { SerfContext } from '../../context.ts';
+import type { PushPullState, SharedRoster } from '../../messages.ts';
+import type { LeaveKinds } from '../leave-kinds.ts';
+import type { SerfMemberView } from '../table.ts';
+import { RosterExchange } from './exchange.ts';
+import { ExpectedBack } from './expected-back.ts';
+import { RosterSaver } from './saver.ts';
 
 /** Decides which absent members are expected back, also if this node is new or has restarted (docs/protocol/departures.md). */
 export class Roster {
   readonly #context: SerfContext;
   readonly #table: SerfMemberView;
-  readonly #departures: () => Departures;
-  readonly #absent: AbsentMembers;
+  readonly #departures: () => LeaveKinds;
+  readonly #absent: ExpectedBack;
   readonly #exchange: RosterExchange;
   readonly #saver: RosterSaver;
   #startedAt: Millis = 0;
@@ -26,7 +26,7 @@ export class Roster {
   constructor(
     context: SerfContext,
     table: SerfMemberView,
-    departures: () => Departures,
+    departures: () => LeaveKinds,
     discard: (name: string) => void,
   ) {
     this.#context = context;
@@ -39,7 +39,7 @@ export class Roster {
       discard,
       saveSoon: (now: Millis) => this.#saver.saveSoon(now),
     };
-    this.#absent = new AbsentMembers(parts);
+    this.#absent = new ExpectedBack(parts);
     this.#exchange = new RosterExchange(parts, this.#absent);
     this.#saver = new RosterSaver(parts, this.#absent, () => this.#exchange.isWithholding);
   }

@@ -1,23 +1,23 @@
-import { hostPort } from '../../base/address.ts';
-import type { LamportTime } from '../../base/lamport-time.ts';
-import type { Millis } from '../../base/machine.ts';
-import { keepNewest } from '../../base/newest.ts';
-import { byName } from '../../base/text.ts';
-import { isEphemeral } from '../../events/ephemeral.ts';
-import type { MemberEventType, MemberInfo } from '../../events/event.ts';
-import type { SerfContext } from '../context.ts';
-import type { SharedAbsence } from '../messages.ts';
-import type { Absence } from './absences.ts';
-import type { Departures } from './departures.ts';
-import { infoOf, memberInfo, type SerfMemberView } from './table.ts';
-import { decodeTags } from './tags.ts';
+import { hostPort } from '../../../base/address.ts';
+import type { LamportTime } from '../../../base/lamport-time.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { keepNewest } from '../../../base/newest.ts';
+import { byName } from '../../../base/text.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
+import type { MemberEventType, MemberInfo } from '../../../events/event.ts';
+import type { SerfContext } from '../../context.ts';
+import type { SharedAbsence } from '../../messages.ts';
+import type { LeaveKinds } from '../leave-kinds.ts';
+import { infoOf, memberInfo, type SerfMemberView } from '../table.ts';
+import { decodeTags } from '../tags.ts';
+import type { Absence } from './entries.ts';
 
 export const MAX_REMOVED = 2048;
 
 export interface RosterParts {
   readonly context: SerfContext;
   readonly table: SerfMemberView;
-  departures(): Departures;
+  departures(): LeaveKinds;
   saveSoon(now: Millis): void;
   /** Erases a member of a previous cluster from the rest of the node. */
   discard(name: string): void;
@@ -30,7 +30,7 @@ interface Removal {
 }
 
 /** Tracks which absent members are expected back, and which have been removed or replaced. */
-export class AbsentMembers {
+export class ExpectedBack {
   readonly #parts: RosterParts;
   /** The members from the saved roster or a peer's roster that have not been seen since. */
   readonly #missing = new Map<string, Absence>();

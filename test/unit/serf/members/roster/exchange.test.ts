@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_NAME_CHARS } from '../../../../src/serf/members/departures.ts';
-import { facts } from '../../../support/machines/serf-parts.ts';
+import { MAX_NAME_CHARS } from '../../../../../src/serf/members/leave-kinds.ts';
+import { facts } from '../../../../support/machines/serf-parts.ts';
 import {
   absence,
   departure,
@@ -13,7 +13,7 @@ import {
   steppedNode,
   TOMBSTONE_MS,
   WEB,
-} from './stepped-node.ts';
+} from '../stepped-node.ts';
 
 /** The roster of a peer that has been running since before this node saved its roster. */
 const COMPLETE = { isComplete: true, completeMs: 60_000 };

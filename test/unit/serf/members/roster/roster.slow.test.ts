@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { type RosterJson, readRoster, rosterJson } from '../../../../src/agent/state/saved-peers.ts';
-import { EPHEMERAL_TAG } from '../../../../src/events/ephemeral.ts';
-import type { PeerStore, PreviousNode } from '../../../../src/serf/config.ts';
-import type { Roster } from '../../../../src/serf/members/roster.ts';
-import type { PushPullState } from '../../../../src/serf/messages.ts';
-import { World } from '../../../../src/sim/world/world.ts';
-import { addSerf } from '../../../support/machines/serf-node.ts';
+import { type RosterJson, readRoster, rosterJson } from '../../../../../src/agent/state/saved-peers.ts';
+import { EPHEMERAL_TAG } from '../../../../../src/events/ephemeral.ts';
+import type { PeerStore, PreviousNode } from '../../../../../src/serf/config.ts';
+import type { Roster } from '../../../../../src/serf/members/roster/roster.ts';
+import type { PushPullState } from '../../../../../src/serf/messages.ts';
+import { World } from '../../../../../src/sim/world/world.ts';
+import { addSerf } from '../../../../support/machines/serf-node.ts';
 
 type Node = ReturnType<typeof addSerf>;
 

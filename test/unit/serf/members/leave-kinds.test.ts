@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_DEPARTURES, MAX_NAME_CHARS } from '../../../../src/serf/members/departures.ts';
+import { MAX_DEPARTURES, MAX_NAME_CHARS } from '../../../../src/serf/members/leave-kinds.ts';
 import { CLOCK, DRAIN, departure, REMOVAL, STOP, steppedNode, TOMBSTONE_MS, WEB } from './stepped-node.ts';
 
 const LEAVE = { node: 'web', ltime: 10, prune: false };

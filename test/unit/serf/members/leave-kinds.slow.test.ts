@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_DEPARTURES } from '../../../../src/serf/members/departures.ts';
+import { MAX_DEPARTURES } from '../../../../src/serf/members/leave-kinds.ts';
 import { World } from '../../../../src/sim/world/world.ts';
 import { addSerf, type SerfOverrides } from '../../../support/machines/serf-node.ts';
 

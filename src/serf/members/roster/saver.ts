@@ -1,9 +1,9 @@
-import { hostPort } from '../../base/address.ts';
-import type { Address, Millis } from '../../base/machine.ts';
-import { isEphemeral } from '../../events/ephemeral.ts';
-import type { MemberEventType, MemberInfo } from '../../events/event.ts';
-import type { MemberFacts } from '../../swim/delegate.ts';
-import type { AbsentMembers, RosterParts } from './absent-members.ts';
+import { hostPort } from '../../../base/address.ts';
+import type { Address, Millis } from '../../../base/machine.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
+import type { MemberEventType, MemberInfo } from '../../../events/event.ts';
+import type { MemberFacts } from '../../../swim/delegate.ts';
+import type { ExpectedBack, RosterParts } from './expected-back.ts';
 
 /** A save writes every member, so a larger cluster collects changes for longer. */
 const SAVE_DELAY_PER_MEMBER_MS = 10;
@@ -13,13 +13,13 @@ const MAX_SAVE_DELAY_MS: Millis = 600_000;
 /** Collects changes to the roster, and passes the roster to the peer store after a delay. */
 export class RosterSaver {
   readonly #parts: RosterParts;
-  readonly #absent: AbsentMembers;
+  readonly #absent: ExpectedBack;
   readonly #isRekeyed: () => boolean;
   #savedLeaves = 0;
   #savedAddresses: ReadonlyMap<string, Address> = new Map();
   #saveAt: Millis = Number.POSITIVE_INFINITY;
 
-  constructor(parts: RosterParts, absent: AbsentMembers, isRekeyed: () => boolean) {
+  constructor(parts: RosterParts, absent: ExpectedBack, isRekeyed: () => boolean) {
     this.#absent = absent;
     this.#isRekeyed = isRekeyed;
     this.#parts = parts;

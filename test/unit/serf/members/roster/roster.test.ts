@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
-import { CLOCK_REACH } from '../../../../src/serf/clocks/lamport.ts';
-import type { ResumeState } from '../../../../src/serf/config.ts';
-import { facts } from '../../../support/machines/serf-parts.ts';
-import { member } from '../../../support/member.ts';
+import { CLOCK_REACH } from '../../../../../src/serf/clocks/lamport.ts';
+import type { ResumeState } from '../../../../../src/serf/config.ts';
+import { facts } from '../../../../support/machines/serf-parts.ts';
+import { member } from '../../../../support/member.ts';
 import {
   CLOCK,
   DRAIN,
@@ -18,7 +18,7 @@ import {
   steppedNode,
   TOMBSTONE_MS,
   WEB,
-} from './stepped-node.ts';
+} from '../stepped-node.ts';
 
 type Step = (node: SteppedNode) => unknown;
 

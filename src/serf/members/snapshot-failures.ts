@@ -13,7 +13,7 @@ import type { MemberStatuses } from './statuses.ts';
 import { memberInfo, type SerfMembers } from './table.ts';
 import { decodeTags } from './tags.ts';
 
-export interface RememberedParts {
+export interface SnapshotFailureParts {
   readonly table: SerfMembers;
   readonly reconnectTargets: Pick<ReconnectTargets, 'add'>;
   readonly recorder: Pick<Recorder, 'failedState'>;
@@ -25,9 +25,9 @@ export interface RememberedParts {
  * members, so the snapshot is the only source. No event is emitted, because this agent already reported each failure
  * before it restarted.
  */
-export class RememberedFailures {
+export class SnapshotFailures {
   readonly #context: SerfContext;
-  readonly #parts: RememberedParts;
+  readonly #parts: SnapshotFailureParts;
   /**
    * Dormant members, which failed before this node last left the cluster. The operator may now want this node to run
    * alone or join another cluster. This node therefore does not contact a dormant member until a peer confirms knowing
@@ -36,7 +36,7 @@ export class RememberedFailures {
   readonly #dormant = new Map<string, RememberedFailure>();
   #startedAt: Millis = 0;
 
-  constructor(context: SerfContext, parts: RememberedParts) {
+  constructor(context: SerfContext, parts: SnapshotFailureParts) {
     this.#context = context;
     this.#parts = parts;
   }

@@ -1,13 +1,13 @@
 // The entries of a roster, and how those of two nodes compare (docs/protocol/departures.md).
 
-import { ipText } from '../../base/address.ts';
-import type { Millis } from '../../base/machine.ts';
-import { isEphemeral } from '../../events/ephemeral.ts';
-import type { MemberFacts } from '../../swim/delegate.ts';
-import { MAX_TAGS_BYTES } from '../config.ts';
-import type { SharedAbsence } from '../messages.ts';
-import { MAX_NAME_CHARS } from './departures.ts';
-import { decodeTags } from './tags.ts';
+import { ipText } from '../../../base/address.ts';
+import type { Millis } from '../../../base/machine.ts';
+import { isEphemeral } from '../../../events/ephemeral.ts';
+import type { MemberFacts } from '../../../swim/delegate.ts';
+import { MAX_TAGS_BYTES } from '../../config.ts';
+import type { SharedAbsence } from '../../messages.ts';
+import { MAX_NAME_CHARS } from '../leave-kinds.ts';
+import { decodeTags } from '../tags.ts';
 
 /** Times travel as ages, so the network's delay shifts them. */
 const TOLERANCE_MS: Millis = 1_000;

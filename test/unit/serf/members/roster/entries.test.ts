@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { EPHEMERAL_TAG } from '../../../../src/events/ephemeral.ts';
-import { MAX_TAGS_BYTES } from '../../../../src/serf/config.ts';
-import { combine, isCovered, readAbsence } from '../../../../src/serf/members/absences.ts';
-import { MAX_NAME_CHARS } from '../../../../src/serf/members/departures.ts';
-import { facts } from '../../../support/machines/serf-parts.ts';
+import { EPHEMERAL_TAG } from '../../../../../src/events/ephemeral.ts';
+import { MAX_TAGS_BYTES } from '../../../../../src/serf/config.ts';
+import { MAX_NAME_CHARS } from '../../../../../src/serf/members/leave-kinds.ts';
+import { combine, isCovered, readAbsence } from '../../../../../src/serf/members/roster/entries.ts';
+import { facts } from '../../../../support/machines/serf-parts.ts';
 
 const B = facts('b');
 const SHARED = { ...B, node: 'b', absentMs: 30, unconfirmedMs: 0, isStopped: false, ltime: 0 };
