@@ -1,13 +1,14 @@
 // Relates the hosts of a job with `catch_up` to the job's last run.
 
-import { HOST_STATES } from './jobs.ts';
+import { HOST_STATES, isFailure, RESULTS, type RunSummary } from './jobs.ts';
 import type { HostState, ReleaseRecord } from './releases.ts';
 
 /** The job's last run, if it has ended without success. */
 export interface Setback {
   readonly state: 'failed' | 'cancelled' | 'interrupted';
-  /** The hosts that the run reports as failed. */
+  /** The first hosts that the run reports as failed, and the number of all of them. */
   readonly failedOn: readonly string[];
+  readonly failures: number;
   /** True if the run has changed no host, or if those hosts have the current run again. */
   readonly isRepaired: boolean;
 }
@@ -48,15 +49,27 @@ export function setbackOf(release: Omit<ReleaseRecord, 'repairs'>): Setback | un
     state === 'interrupted' ? differing.size > 0 : failedOn.some((name) => differing.has(name));
   const isRepaired = !hasChangedHosts && !mayHaveChangedHosts;
   // A run can become the current run in spite of failures, which catching up then repairs.
-  return isRepaired && last.id === run ? undefined : { state, failedOn, isRepaired };
+  return isRepaired && last.id === run ? undefined : { state, ...failuresOf(last), isRepaired };
+}
+
+type Failures = Pick<Setback, 'failedOn' | 'failures'>;
+type ListFormat = (names: readonly string[]) => string;
+
+export function failuresOf({ failedOn = [], counts }: RunSummary): Failures {
+  return {
+    failedOn,
+    failures: RESULTS.filter(isFailure).reduce((sum, result) => sum + (counts[result] ?? 0), 0),
+  };
+}
+
+export function failedHostsText({ failedOn, failures }: Failures, list: ListFormat): string {
+  return failures > failedOn.length ? `${failedOn[0]} and ${failures - 1} others` : list(failedOn);
 }
 
 /** Returns the words that follow the name of the run, such as `failed on web1` or `was cancelled`. */
-export function setbackText(
-  { state, failedOn }: Pick<Setback, 'state' | 'failedOn'>,
-  list: (names: readonly string[]) => string,
-): string {
+export function setbackText(setback: Setback, list: ListFormat): string {
+  const { state, failedOn } = setback;
   if (failedOn.length === 0) return state === 'failed' ? 'failed' : `was ${state}`;
-  const failure = `failed on ${list(failedOn)}`;
+  const failure = `failed on ${failedHostsText(setback, list)}`;
   return state === 'failed' ? failure : `was ${state}, and ${failure}`;
 }

@@ -1,60 +1,16 @@
-import { rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import {
-  type Daemon,
-  type Finished,
-  nextFreePort,
-  onFreePorts,
-  startReeve,
-  stopAll,
-  waitForMember,
-} from '../../support/agents.ts';
+import { stopAll } from '../../support/agents.ts';
 import { folderOfFile } from '../../support/folder.ts';
 import { describeWithChromium } from '../../support/interop.ts';
 import { barriers, startBrowser, visit } from '../../support/page/browser.ts';
+import { DeployCluster, NAMES, type Name } from '../../support/page/deploy-cluster.ts';
 
 /** The web UI during and after deploys. `lb` does not declare the job. The tests share one cluster, and run in order. */
 
-const NAMES = ['lb', 'web1', 'web2'] as const;
-type Name = (typeof NAMES)[number];
-
-const folder = folderOfFile();
-const agents = {} as Record<Name, Daemon>;
-const urls = {} as Record<Name, string>;
-let balancerAddr: string;
+const cluster = new DeployCluster(folderOfFile());
+const { agents, urls, mark, unmark, deploy } = cluster;
 let browser: Browser;
-
-/** The script waits while the file `hold-HOST` exists, and fails if `broken-HOST-RELEASE` exists. */
-const SCRIPT = 'while [ -e "hold-$0" ]; do sleep 0.1; done; [ ! -e "broken-$0-$1" ]';
-
-async function start(name: Name): Promise<void> {
-  const deploy = {
-    command: ['sh', '-c', `cd '${folder}'; ${SCRIPT}`, name],
-    catch_up: true,
-    signers: 'none',
-    drain: true,
-    drain_wait: '100ms',
-  };
-  const checks = { app: { command: ['test', '!', '-e', join(folder, `sick-${name}`)], interval: '1s' } };
-  const config = join(folder, `${name}.json`);
-  writeFileSync(config, JSON.stringify(name === 'lb' ? {} : { checks, jobs: { deploy } }));
-  const httpAddr = `127.0.0.1:${await nextFreePort()}`;
-  urls[name] = `http://${httpAddr}/`;
-  const args = [`-config-file=${config}`, `-state-dir=${join(folder, name)}`, `-http-addr=${httpAddr}`];
-  const place = await onFreePorts();
-  if (name === 'lb') balancerAddr = place.addr;
-  else args.push(`-join=${balancerAddr}`);
-  agents[name] = await startReeve({ name, ...place, args });
-}
-
-const mark = (file: string): void => writeFileSync(join(folder, file), '');
-const unmark = (file: string): void => rmSync(join(folder, file));
-
-function deploy(from: Name, release: string): Promise<Finished> {
-  return agents[from].cli(['job', 'run', '-watch-time=0', 'deploy', release]);
-}
 
 async function open(name: Name, hash = ''): Promise<Page> {
   const { page } = await visit(browser, urls[name] + hash);
@@ -65,9 +21,7 @@ const headline = (page: Page): Promise<string> => page.locator('h1').innerText()
 
 describeWithChromium('the web UI and deploys', () => {
   beforeAll(async () => {
-    [browser] = await Promise.all([startBrowser(), start('lb')]);
-    await Promise.all([start('web1'), start('web2')]);
-    for (const name of NAMES) for (const other of NAMES) await waitForMember(agents[name], other, 'alive');
+    [browser] = await Promise.all([startBrowser(), cluster.startAll()]);
     expect(await deploy('lb', 'v1')).toMatchObject({ code: 0 });
   });
   afterAll(() => Promise.all([browser.close(), stopAll()]));

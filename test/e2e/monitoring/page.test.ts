@@ -1,31 +1,16 @@
-import type { Browser, Route } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import type { Route } from 'playwright-core';
+import { expect, it } from 'vitest';
 import type { MemberRecord } from '../../../src/api/health.ts';
 import { describeWithChromium } from '../../support/interop.ts';
-import { barriers, startBrowser, visit } from '../../support/page/browser.ts';
-import { type FakeAgent, SUFFIX, startFakeAgent } from '../../support/page/fake-agent.ts';
+import { barriers, visit } from '../../support/page/browser.ts';
+import { SUFFIX } from '../../support/page/fake-agent.ts';
 import { layoutProblems } from '../../support/page/layout.ts';
+import { useStage } from '../../support/page/stage.ts';
 
 /** The web UI in a real browser, with synthetic clusters. test/smoke/page.test.ts uses real agents. */
 
-let browser: Browser;
-const closing: FakeAgent[] = [];
-
-async function standIn(options: Parameters<typeof startFakeAgent>[0]): Promise<FakeAgent> {
-  const started = await startFakeAgent(options);
-  closing.push(started);
-  return started;
-}
-
 describeWithChromium('the page', () => {
-  beforeAll(async () => {
-    browser = await startBrowser();
-  });
-  afterAll(() => browser.close());
-  afterEach(async () => {
-    await Promise.all(browser.contexts().map((context) => context.close()));
-    await Promise.all(closing.splice(0).map((each) => each.close()));
-  });
+  const { browser, standIn } = useStage();
 
   it('lists thousands of members, is searchable by keyboard, and stays small', async () => {
     const { url, cluster, publish: tell } = await standIn({ count: 3000 });
@@ -33,7 +18,7 @@ describeWithChromium('the page', () => {
       page,
       errors: complaints,
       fileBytes,
-    } = await visit(browser, url, {
+    } = await visit(browser(), url, {
       colorScheme: 'dark',
       viewport: { width: 1280, height: 720 },
     });
@@ -69,7 +54,7 @@ describeWithChromium('the page', () => {
 
   it('lists 20 services of 1,000 members, and shows a failure without a reload', async () => {
     const { url, cluster, publish } = await standIn({ count: 1000, extraServices: 18 });
-    const { page, errors } = await visit(browser, url);
+    const { page, errors } = await visit(browser(), url);
     await page.getByText('Service fails').click();
     await page.locator('[data-member="fra-web2"]').getByText('api fails').waitFor();
     await page.getByRole('group', { name: 'Status' }).getByText('All').click();
@@ -93,7 +78,7 @@ describeWithChromium('the page', () => {
   it('shows the live progress of a run, the result of each target, and the settings as text', async () => {
     const { url, jobs } = await standIn({ count: 12 });
     const [active, failed] = jobs.runs();
-    const { page, errors } = await visit(browser, url);
+    const { page, errors } = await visit(browser(), url);
     await page.goto(`${url}#view=jobs&run=${active?.id}`);
     const target = (at: number) => page.locator(`[data-target="${active?.targets[at]?.node}"]`);
     await target(2).getByText('checking').waitFor();
@@ -115,7 +100,7 @@ describeWithChromium('the page', () => {
     const [, affected, other] = cluster.members.map(({ name }) => name);
     Object.assign(cluster, { affected: new Set([affected]) });
     for (const member of cluster.members) Object.assign(member, { status: 'alive' });
-    const { page } = await visit(browser, `${url}#member=${affected}`);
+    const { page } = await visit(browser(), `${url}#member=${affected}`);
     const problem = page.locator('.member').getByText("the last run of handler 'flush' failed");
     await problem.waitFor();
     expect(await page.locator('.row.has-problems .name').allTextContents()).toEqual([affected]);
@@ -126,7 +111,7 @@ describeWithChromium('the page', () => {
 
   it('returns to the list with every Back, and continues from the clicked row with ArrowDown', async () => {
     const { url } = await standIn({ count: 12 });
-    const { page } = await visit(browser, url);
+    const { page } = await visit(browser(), url);
     for (const row of [1, 2, 2]) {
       await page.locator(`[data-row="${row}"]`).click();
       await page.locator('.member').waitFor();
@@ -144,7 +129,7 @@ describeWithChromium('the page', () => {
 
   it('moves from the search field to the matches with Enter and ArrowDown, in every view', async () => {
     const { url } = await standIn({ count: 300 });
-    const { page } = await visit(browser, url);
+    const { page } = await visit(browser(), url);
     await page.locator('[data-row="0"]').press('End');
     for (const [view, rows] of [
       ['Members', '.row'],
@@ -173,7 +158,7 @@ describeWithChromium('the page', () => {
     const { url, cluster } = await standIn({ count: 3 });
     Object.assign(cluster.members[1] as MemberRecord, { name: 'web1', status: 'alive' });
     Object.assign(cluster.members[2] as MemberRecord, { name: 'web10', status: 'failed' });
-    const { page } = await visit(browser, url);
+    const { page } = await visit(browser(), url);
     await page.locator('[data-member="web10"][data-row="0"]').waitFor();
     await page.getByLabel('Find members').fill('web1');
     await page.keyboard.press('Enter');
@@ -183,7 +168,7 @@ describeWithChromium('the page', () => {
 
   it('applies a tag that the arrow keys have reached only on Enter, and a clicked tag at once', async () => {
     const { url } = await standIn({ count: 12 });
-    const { page } = await visit(browser, url);
+    const { page } = await visit(browser(), url);
     const menu = page.getByLabel('Add a tag to the search');
     const search = page.getByLabel('Find members');
     const second = (await menu.locator('optgroup option').nth(1).getAttribute('value')) ?? '';
@@ -206,7 +191,7 @@ describeWithChromium('the page', () => {
     [390, '.tabs', 'Events'],
   ])('at %d px, returns to the members and their search with Back from %s %s', async (width, bar, tab) => {
     const { url } = await standIn({ count: 12 });
-    const { page } = await visit(browser, url, { viewport: { width, height: 900 } });
+    const { page } = await visit(browser(), url, { viewport: { width, height: 900 } });
     await page.getByLabel('Find members').fill('role=web');
     await page.locator(bar).getByText(tab).click();
     await page.getByLabel('Find members').waitFor({ state: 'hidden' });
@@ -217,7 +202,7 @@ describeWithChromium('the page', () => {
 
   it('does not carry a search over to another list', async () => {
     const { url } = await standIn({ count: 12 });
-    const { page } = await visit(browser, `${url}#find=role%3Dweb`);
+    const { page } = await visit(browser(), `${url}#find=role%3Dweb`);
     await page.getByRole('group', { name: 'View' }).getByText('Jobs').click();
     await page.locator('.run').first().waitFor();
     expect(await page.getByLabel('Find jobs').inputValue()).toBe('');
@@ -226,7 +211,7 @@ describeWithChromium('the page', () => {
   it('shows addresses in full at 1024 px', async () => {
     const { url, cluster } = await standIn({ count: 12 });
     Object.assign(cluster.members[0] as MemberRecord, { address: '192.168.100.200' });
-    const { page } = await visit(browser, url, { viewport: { width: 1024, height: 768 } });
+    const { page } = await visit(browser(), url, { viewport: { width: 1024, height: 768 } });
     const address = page.locator('.row .address', { hasText: '192.168.100.200' });
     await address.waitFor();
     expect(await address.evaluate((cell) => cell.scrollWidth <= cell.clientWidth)).toBe(true);
@@ -237,7 +222,7 @@ describeWithChromium('the page', () => {
     'keeps the banner after an outage until %s is loaded',
     async (path) => {
       const gone = await standIn({ count: 3 });
-      const { page } = await visit(browser, gone.url);
+      const { page } = await visit(browser(), gone.url);
       await page.locator('.row').first().waitFor();
       await gone.close();
       const banner = page.getByText(/^This agent has not answered since/);
@@ -258,7 +243,7 @@ describeWithChromium('the page', () => {
     const { url, cluster } = await standIn({ count: 5 });
     for (const member of cluster.members) Object.assign(member, { tags: { role: 'web', dc: 'fra' } });
     Object.assign(cluster.members[1] as MemberRecord, { name: `web${SUFFIX}${SUFFIX}` });
-    const { page } = await visit(browser, url, { viewport: { width: 1280, height: 720 } });
+    const { page } = await visit(browser(), url, { viewport: { width: 1280, height: 720 } });
     await page.locator('.row').first().waitFor();
     const clipped = `[...document.querySelectorAll('.row :is(.name, .tag-list)')]
       .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent)`;
@@ -268,7 +253,7 @@ describeWithChromium('the page', () => {
   it('lists failed handlers and files first', async () => {
     const { url, cluster } = await standIn({ count: 12 });
     for (const { last } of [cluster.renderers[1], cluster.handlers[0]]) Object.assign(last, { ok: false });
-    const { page } = await visit(browser, url);
+    const { page } = await visit(browser(), url);
     await expect
       .poll(() => page.locator('.files li b').allTextContents())
       .toEqual(['/etc/haproxy/haproxy.cfg', 'deploy', '/etc/hosts']);
@@ -276,7 +261,7 @@ describeWithChromium('the page', () => {
 
   it('warns if the services cannot be loaded', async () => {
     const { url, publish } = await standIn({ count: 1 });
-    const { page } = await visit(browser, url);
+    const { page } = await visit(browser(), url);
     await page.locator('.row').waitFor();
     await page.route('**/v1/services', (route) => route.fulfill({ status: 500 }));
     publish({ type: 'update', node: 'fra-web1', changed: ['reeve.services'] });
@@ -287,7 +272,7 @@ describeWithChromium('the page', () => {
   it('escapes bidirectional control characters', async () => {
     const evil = 'web\u202e1';
     const { url, cluster, publish: tell } = await standIn({ count: 3 });
-    const { page, errors: complaints } = await visit(browser, url);
+    const { page, errors: complaints } = await visit(browser(), url);
     (cluster.members as MemberRecord[]).push({ ...(cluster.members[0] as MemberRecord), name: evil });
     tell({ type: 'join', node: evil });
     await page.getByRole('button', { name: 'web\\u202e1' }).first().click();
@@ -298,7 +283,9 @@ describeWithChromium('the page', () => {
 
   it('shows first that its node is isolated, also on a phone', async () => {
     const { url } = await standIn({ count: 40, isCutOff: true });
-    const { page, errors: complaints } = await visit(browser, url, { viewport: { width: 390, height: 844 } });
+    const { page, errors: complaints } = await visit(browser(), url, {
+      viewport: { width: 390, height: 844 },
+    });
     await page.locator('.row').first().waitFor();
     expect(await page.locator('#page').innerText()).toMatch(
       /^This node hears nobody; the list is of \d\d:\d\d\./,
@@ -321,7 +308,7 @@ describeWithChromium('the page', () => {
 
   it.each([1440, 390])('fits long names into every view at %d px', async (width) => {
     const { url, jobs } = await standIn({ count: 40, hasLongNames: true });
-    const { page } = await visit(browser, url, { viewport: { width, height: 900 } });
+    const { page } = await visit(browser(), url, { viewport: { width, height: 900 } });
     for (const [hash, content] of [
       ['find=role%3Ddb', '.duty'],
       [`view=services&service=api${SUFFIX}`, '.instance .chip'],
@@ -341,7 +328,7 @@ describeWithChromium('the page', () => {
       address: '192.168.100.200',
       tags: { duties: 'db-primary,nightly-backup', 'duty.db-primary': '4', 'duty.nightly-backup': '2' },
     });
-    const { page } = await visit(browser, url, { viewport: { width: 1440, height: 900 } });
+    const { page } = await visit(browser(), url, { viewport: { width: 1440, height: 900 } });
     await page.locator('.duty').first().waitFor();
     const clipped = `[...document.querySelectorAll('.row :is(.name, .duty, .address)')]
       .filter((cell) => cell.scrollWidth > cell.clientWidth).map((cell) => cell.textContent)`;
@@ -356,7 +343,7 @@ describeWithChromium('the page', () => {
 
   it("uses the agent's clock for all times, even if the browser's clock differs", async () => {
     const { url } = await standIn({ count: 3, aheadMs: 7_200_000 });
-    const { page } = await visit(browser, url);
+    const { page } = await visit(browser(), url);
     await page.locator('.row').first().waitFor();
     const shown = page.locator('.clock');
     const ahead = async () => Date.parse((await shown.getAttribute('datetime')) ?? '') - Date.now();
@@ -365,7 +352,7 @@ describeWithChromium('the page', () => {
 
   it('reports a lost connection to the agent, and resumes when the agent is back', async () => {
     const gone = await standIn({ count: 3 });
-    const { page } = await visit(browser, gone.url);
+    const { page } = await visit(browser(), gone.url);
     await page.locator('.row').first().waitFor();
     await gone.close();
     await page.getByText(/^This agent has not answered since/).waitFor();

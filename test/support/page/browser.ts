@@ -61,3 +61,8 @@ export async function barriers(page: Page): Promise<string[]> {
     nodes.map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`),
   );
 }
+
+/** Returns the name of the tab's icon: `well`, `trouble` or `unknown`. */
+export async function iconOf(page: Page): Promise<string | undefined> {
+  return (await page.locator('link[rel="icon"]').getAttribute('href'))?.match(/^assets\/(\w+)-/)?.[1];
+}

@@ -1,6 +1,7 @@
 import type { HealthRecord, MemberRecord } from '../../../src/api/health.ts';
 import type { HistoryEntry } from '../../../src/api/history.ts';
 import type { PublicHandlerStatus, PublicRendererStatus } from '../../../src/api/public-status.ts';
+import type { ReleaseRecord } from '../../../src/api/releases.ts';
 import type { MemberStatus } from '../../../src/events/event.ts';
 
 /** A synthetic cluster with a week of history, for viewing and testing the web UI. */
@@ -12,6 +13,8 @@ export interface FakeCluster {
   readonly failing: Set<string>;
   /** The members with a failing handler. A test can change the set. */
   readonly affected: Set<string>;
+  /** A test can add to the list. */
+  readonly releases: ReleaseRecord[];
   readonly extraServices: number;
   readonly events: readonly HistoryEntry[];
   readonly health: HealthRecord;
@@ -120,6 +123,7 @@ export function fakeCluster({
     extraServices,
     events,
     affected: new Set(),
+    releases: [],
     health: healthOf(members[0]?.name ?? '', isCutOff),
     renderers: count < 10 ? [] : renderersOf(now, count, isCutOff),
     handlers: count < 10 ? [] : handlersOf(now),

@@ -9,10 +9,10 @@ const FAILING_HANDLER: HealthProblem = {
   next: "see 'reeve handlers log flush'",
 };
 
-export function fakeProblems({ node, members, health, affected }: FakeCluster): ClusterHealth {
+export function fakeProblems({ node, members, health, affected, releases }: FakeCluster): ClusterHealth {
   const answers = members.map(({ name }) => ({
     member: { name, tags: new Map() },
     answer: [...(name === node ? health.problems : []), ...(affected.has(name) ? [FAILING_HANDLER] : [])],
   }));
-  return clusterHealthOf(node, answers);
+  return { ...clusterHealthOf(node, answers), releases };
 }

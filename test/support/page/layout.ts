@@ -1,4 +1,4 @@
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 
 /** Runs in the browser. It is a string because the tests are compiled without the types of the DOM. */
 const FIND_PROBLEMS = `(() => {
@@ -22,4 +22,13 @@ const FIND_PROBLEMS = `(() => {
 /** Lists the visible content that overflows its box, is squeezed into a narrow column, or is covered. */
 export function layoutProblems(page: Page): Promise<string[]> {
   return page.evaluate<string[]>(FIND_PROBLEMS);
+}
+
+/** True if the middle of the element is in the window, and nothing covers it. */
+export function isUncovered(target: Locator): Promise<boolean> {
+  return target.evaluateAll(([element]) => {
+    if (element === undefined) return false;
+    const { x, y, width, height } = element.getBoundingClientRect();
+    return element.contains(element.ownerDocument.elementFromPoint(x + width / 2, y + height / 2));
+  });
 }

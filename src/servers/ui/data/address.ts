@@ -1,4 +1,4 @@
-import { batch, effect } from '@preact/signals';
+import { batch, effect, signal } from '@preact/signals';
 import { HOURS } from '../model/time-range.ts';
 import {
   chosenHours,
@@ -42,20 +42,46 @@ function addressWords(): string {
   }).toString();
 }
 
-/** Syncs the view options with the URL. The browser's Back button closes the member panel, or returns to the previous tab. */
+/** The state of a history entry that was added when a member's panel opened. */
+interface PanelEntry {
+  /** The address words of the entry before it. */
+  readonly openedFrom: string;
+}
+
+function currentPlace(): { readonly member: string; readonly tab: string } {
+  return { member: selected.value, tab: sideTab.value ?? view.value };
+}
+
+/**
+ * Syncs the view options with the URL. The browser's Back button closes the member panel, or returns to the previous tab.
+ * Closing the panel in another way goes back too, so that no history entry repeats the one before it.
+ */
 export function keepAddress(): void {
   readAddress();
-  // Without the batch, the effect would write a half-read state back to the URL.
-  addEventListener('hashchange', () => batch(readAddress));
-  let before = { member: selected.value, tab: sideTab.value ?? view.value };
+  let before = { ...currentPlace(), words: addressWords() };
+  // Going back is asynchronous. Changes that the user makes in the meantime are written afterwards.
+  const isGoingBack = signal(false);
+  addEventListener('popstate', () => {
+    // Without the batch, the effect would write a half-read state back to the URL.
+    if (!isGoingBack.value) batch(readAddress);
+    isGoingBack.value = false;
+  });
   effect(() => {
+    if (isGoingBack.value) return;
+    const previous = before;
     const words = addressWords();
-    const place = { member: selected.value, tab: sideTab.value ?? view.value };
-    const isNewPlace = place.tab !== before.tab || (before.member === '' && place.member !== '');
-    before = place;
+    const { member, tab } = currentPlace();
+    before = { member, tab, words };
     if (words === location.hash.slice(1)) return;
     const url = words === '' ? location.pathname + location.search : `#${words}`;
-    if (isNewPlace) history.pushState(null, '', url);
-    else history.replaceState(null, '', url);
+    const entry = history.state as PanelEntry | null;
+    if (tab !== previous.tab) history.pushState(null, '', url);
+    else if (previous.member === '' && member !== '')
+      history.pushState({ openedFrom: previous.words } satisfies PanelEntry, '', url);
+    else if (entry?.openedFrom !== words) history.replaceState(entry, '', url);
+    else {
+      isGoingBack.value = true;
+      history.back();
+    }
   });
 }

@@ -11,6 +11,7 @@ import { DeniedError, read } from './api.ts';
 import {
   ahead,
   answer,
+  areProblemsPaused,
   areProblemsStale,
   areServicesStale,
   clusterHealth,
@@ -53,6 +54,11 @@ const MAX_RETRY_MS = 5000;
 /** The agent reuses the members' answers for a few seconds, so the problems are polled for this long after an entry. */
 const RECHECK_MS = 9000;
 
+/** A hidden page asks for the problems only up to this many members, because the agent contacts each of them. */
+const MAX_MEMBERS_WHILE_HIDDEN = 200;
+
+/** The time of the agent's last response or heartbeat, on its clock. */
+let heardAt = 0;
 let settling = false;
 let lastEntryAt = Number.NEGATIVE_INFINITY;
 
@@ -76,6 +82,9 @@ export async function keepUp(): Promise<never> {
   setInterval(recheckProblems, TICK_MS);
   setInterval(() => void refresh(), REFRESH_MS);
   document.addEventListener('visibilitychange', () => void loadProblems());
+  // A browser can suspend a hidden page, which then keeps its title.
+  document.addEventListener('freeze', pauseProblems);
+  document.addEventListener('resume', () => void loadProblems());
   void followProgress();
   for (let wait = MIN_RETRY_MS; ; wait = Math.min(wait * 1.6, MAX_RETRY_MS)) {
     try {
@@ -123,7 +132,7 @@ function tick(): void {
 
 function lose(error: unknown): void {
   connection.abort(error);
-  const { since } = link.value;
+  const since = heardAt;
   if (!(error instanceof DeniedError)) link.value = { state: 'lost', since };
   else link.value = { state: error.asksToken ? 'locked' : 'denied', since, why: error.message };
 }
@@ -150,6 +159,8 @@ async function loadAll(): Promise<number> {
 }
 
 function take(entries: readonly HistoryEntry[]): void {
+  heardAt = Date.now() + ahead.value;
+  if (entries.length === 0) return;
   const lanes = entries.filter(({ type }) => LANE_TYPES.includes(type));
   batch(() => {
     tick();
@@ -186,7 +197,8 @@ async function refresh(): Promise<void> {
 
 async function loadMembers(): Promise<void> {
   const next = await read<MemberListRecord>('v1/members');
-  ahead.value = Date.parse(next.now) - Date.now();
+  heardAt = Date.parse(next.now);
+  ahead.value = heardAt - Date.now();
   // Reapply streamed history entries that are newer than the fetched member list.
   const newer = past.value.filter(({ at }) => at > next.now);
   batch(() => {
@@ -212,17 +224,29 @@ async function loadRest(): Promise<void> {
   });
 }
 
-/** Loads the problems of all members. A hidden page does not ask, because the agent contacts every member. Never rejects. */
+/** Loads the problems of all members. Never rejects. */
 async function loadProblems(): Promise<void> {
-  if (document.hidden) return;
+  if (isTooLargeToWatch()) return pauseProblems();
   problemsRequest ??= fetchProblems();
   await problemsRequest;
 }
 
+function isTooLargeToWatch(): boolean {
+  return document.hidden && (answer.value?.members.length ?? 0) > MAX_MEMBERS_WHILE_HIDDEN;
+}
+
+function pauseProblems(): void {
+  areProblemsPaused.value = true;
+}
+
 async function fetchProblems(): Promise<void> {
   try {
-    clusterHealth.value = await read<ClusterHealth>('v1/cluster-health');
-    areProblemsStale.value = false;
+    const report = await read<ClusterHealth>('v1/cluster-health');
+    batch(() => {
+      clusterHealth.value = report;
+      areProblemsStale.value = false;
+      areProblemsPaused.value = isTooLargeToWatch();
+    });
   } catch {
     areProblemsStale.value = true;
   } finally {

@@ -6,9 +6,10 @@ import type { JobList } from '../../../api/jobs.ts';
 import type { PublicHandlerStatus, PublicRendererStatus } from '../../../api/public-status.ts';
 import type { ServiceRecord } from '../../../api/services.ts';
 import type { SettingList } from '../../../api/settings.ts';
+import { type Headline, headlineOf } from '../model/headline.ts';
 import { type MemberHistories, memberHistoriesOf } from '../model/lanes.ts';
-import { factsOf, inOrder, problemsByMember } from '../model/members.ts';
-import { finder, findServices, namedFirst } from '../model/search.ts';
+import { factsOf, inOrder, problemsByMember, statusLabelOf } from '../model/members.ts';
+import { finder, findServices, namedFirst, wordFor } from '../model/search.ts';
 import { isOut, serviceStatusOf } from '../model/service-status.ts';
 import { failingByMember, summariesOf } from '../model/services.ts';
 import { defaultHours, HOUR_MS, MIN_HOURS } from '../model/time-range.ts';
@@ -36,6 +37,8 @@ export const health = signal<HealthRecord | undefined>(undefined);
 export const clusterHealth = signal<ClusterHealth | undefined>(undefined);
 /** True if the last request for the problems of all members failed. */
 export const areProblemsStale = signal(false);
+/** True if the page has stopped asking for the problems while it was hidden, and has no new answer yet. */
+export const areProblemsPaused = signal(false);
 export const renderers = signal<readonly PublicRendererStatus[] | undefined>(undefined);
 export const handlers = signal<readonly PublicHandlerStatus[] | undefined>(undefined);
 /** The history entries from which lanes (per-member timelines) are built, oldest first. */
@@ -63,12 +66,26 @@ export const openService = signal('');
 /** The ID of the run whose targets are listed. */
 export const openRun = signal('');
 
+/** A screen that shows one section at a time, as in `narrow.css`. */
+export const NARROW_SCREEN = '(max-width: 859px)';
+
 /** Shows a list. The search is cleared, because its words apply only to the previous list. */
 export function showView(next: View): void {
   batch(() => {
     if (next !== view.value) query.value = '';
     view.value = next;
     sideTab.value = undefined;
+  });
+}
+
+/** Lists all members that have a tag, whatever the filters were. */
+export function showTagged(key: string, value: string): void {
+  batch(() => {
+    showView('Members');
+    query.value = wordFor(key, value);
+    status.value = '';
+    // The member's panel would cover the list.
+    if (matchMedia(NARROW_SCREEN).matches) selected.value = '';
   });
 }
 
@@ -113,15 +130,18 @@ export const hours = computed(() => chosenHours.value ?? defaultHours(historyMs.
 /** The time range of the axis above the member timelines (lanes). */
 export const stretch = computed(() => ({ from: now.value - hours.value * HOUR_MS, to: now.value }));
 
-/** The part of the axis in which lanes are drawn. A member's status before the start of the history is unknown. */
+/** The part of the axis in which lanes are drawn: from the start of the history to the agent's last response. */
 export const recorded = computed(() => {
   const { from, to } = stretch.value;
-  return { from: Math.max(from, to - Math.max(historyMs.value, MIN_HOURS * HOUR_MS)), to };
+  return {
+    from: Math.max(from, to - Math.max(historyMs.value, MIN_HOURS * HOUR_MS)),
+    to: isDisconnected.value ? Math.min(link.value.since, to) : to,
+  };
 });
 
 /** Members that match the search, regardless of status. */
 export const found = computed(() =>
-  namedFirst(query.value, members.value.filter(finder(query.value)), ({ name }) => name),
+  namedFirst(query.value, members.value.filter(finder(query.value, services.value)), ({ name }) => name),
 );
 
 /** Members that have the status `failed` now, or that failed within the displayed time range. */
@@ -141,7 +161,7 @@ export const shown = computed(() => {
   if (wanted === 'troubled') return found.value.filter(({ name }) => unstable.value.has(name));
   if (wanted === 'service-failing') return found.value.filter(({ name }) => failingServices.value.has(name));
   if (wanted === 'out') return found.value.filter(isOut);
-  return found.value.filter((member) => member.status === wanted);
+  return found.value.filter((member) => statusLabelOf(member) === wanted);
 });
 
 export const shownServices = computed(() =>
@@ -151,7 +171,21 @@ export const shownServices = computed(() =>
 /** True if the page has lost the agent, or the agent denies access. */
 export const isDisconnected = computed(() => link.value.state !== 'starting' && link.value.state !== 'live');
 
-/** True if the member list or the services may be out of date. */
+/** True if the member list, the services or the problems may be out of date. */
 export const stale = computed(
-  () => isDisconnected.value || areServicesStale.value || (answer.value?.warnings.length ?? 0) > 0,
+  () =>
+    isDisconnected.value ||
+    areServicesStale.value ||
+    areProblemsStale.value ||
+    (answer.value?.warnings.length ?? 0) > 0,
 );
+
+/** False until the problems have loaded. The page must not say that all is well before then. */
+export const areProblemsKnown = computed(() => clusterHealth.value !== undefined && !areProblemsPaused.value);
+
+export const headline = computed((): Headline => {
+  if (answer.value === undefined)
+    return { rest: link.value.state === 'starting' ? 'Connecting to the agent…' : 'No data yet.' };
+  const text = headlineOf(diagnosis.value, members.value, services.value);
+  return areProblemsKnown.value || text.problem !== undefined ? text : { rest: 'Checking for problems…' };
+});

@@ -7,6 +7,7 @@ const SILENCE_MS = 7_000;
 
 /**
  * Passes entries newer than `id` to the `take` callback, until the connection closes or the stream reports a gap.
+ * A heartbeat passes an empty list.
  * Rejects if the agent falls silent or `signal` aborts. Uses a plain request, because `EventSource` cannot send a token.
  */
 export async function follow(
@@ -36,7 +37,7 @@ export async function follow(
       clearTimeout(timer);
       timer = setTimeout(giveUp, SILENCE_MS);
       parser.feed(value);
-      if (entries.length > 0) take(entries);
+      take(entries);
       entries = [];
     }
   } finally {

@@ -89,7 +89,7 @@ function dutyProblems(problems: readonly ClusterProblem[]): Set<string> {
 function otherProblems(problems: readonly ClusterProblem[], described: ReadonlySet<string>): string[] {
   const others = problems.filter(({ what }) => !DESCRIBED_KINDS.includes(what));
   const reporters = new Set(others.flatMap(({ members = [] }) => members));
-  const names = [...reporters.difference(described)];
+  const names = [...reporters].filter((name) => !described.has(name));
   const also = names.length < reporters.size ? 'also ' : '';
   const general = others.filter(({ members }) => members === undefined);
   return [

@@ -12,7 +12,8 @@ const ORDER: Readonly<Record<string, number>> = {
   'service-failing': 3,
   problems: 4,
   alive: 5,
-  left: 6,
+  stopped: 6,
+  left: 7,
 };
 
 const names = new Intl.Collator('en', { numeric: true });
@@ -29,7 +30,7 @@ export function inOrder(
 ): MemberRecord[] {
   const groupOf = (member: MemberRecord): string => {
     if (isOut(member)) return 'out';
-    if (member.status !== 'alive') return member.status;
+    if (member.status !== 'alive') return statusLabelOf(member);
     if (failingServices.has(member.name)) return 'service-failing';
     return problems.has(member.name) ? 'problems' : 'alive';
   };
@@ -60,7 +61,7 @@ export function statusLabelOf({ status, expected_back }: MemberRecord): string {
 
 export function countByStatus(members: readonly MemberRecord[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
-  for (const { status } of members) counts.set(status, (counts.get(status) ?? 0) + 1);
+  for (const status of members.map(statusLabelOf)) counts.set(status, (counts.get(status) ?? 0) + 1);
   return counts;
 }
 

@@ -15,16 +15,22 @@ export function hostStateIn(release: ReleaseRecord, name: string): HostState | u
   return hostGroupsOf(release).find(([, names]) => names.includes(name))?.[0];
 }
 
+/** Returns the hosts that the last run reports as failed, until that is repaired, or else those that report a failure. */
+export function failedHostsOf({ hosts, setback }: ReleaseFinding): readonly string[] {
+  const reported = setback?.isRepaired === false ? setback.failedOn : [];
+  return reported.length > 0 ? reported : (hosts['failed'] ?? []);
+}
+
 /** Returns the verdict as a sentence, such as `deploy failed on web2.` */
 export function verdictText(release: ReleaseFinding): string {
-  const { job, verdict, hosts, setback } = release;
+  const { job, verdict, setback } = release;
   if (verdict === 'deploying') return `${job} is running.`;
   if (setback === undefined) return hostsText(release);
   if (setback.isRepaired) {
     const history = `The last run of ${job} ${setbackText(setback, listOf)}.`;
     return verdict === 'ok' ? history : `${history} ${hostsText(release)}`;
   }
-  const failedOn = setback.failedOn.length > 0 ? setback.failedOn : (hosts['failed'] ?? []);
+  const failedOn = failedHostsOf(release);
   if (setback.state === 'failed' && failedOn.length === 0) return `${job} failed: ${differences(release)}.`;
   return `${job} ${setbackText({ ...setback, failedOn }, listOf)}.`;
 }

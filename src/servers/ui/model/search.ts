@@ -24,12 +24,20 @@ function unquoted(text: string): string {
   return text.replaceAll('"', '');
 }
 
-export function finder(text: string): (member: MemberRecord) => boolean {
-  const conditions = conditionsOf(text);
-  return (member) =>
-    conditions.every(({ key, value }) =>
-      key === undefined ? textOf(member).includes(value) : isTagged(member, key, value),
-    );
+/** A word with a colon also matches the `ADDRESS:PORT` of the member, and of its services. */
+export function finder(
+  text: string,
+  services: readonly ServiceRecord[] = [],
+): (member: MemberRecord) => boolean {
+  const tests = conditionsOf(text).map(({ key, value }): ((member: MemberRecord) => boolean) => {
+    if (key !== undefined) return (member) => isTagged(member, key, value);
+    if (!value.includes(':')) return (member) => textOf(member).includes(value);
+    const instances = services.flatMap((service) => service.instances);
+    const hosts = new Set(instances.flatMap((each) => (endpointOf(each).includes(value) ? each.node : [])));
+    return (member) =>
+      hosts.has(member.name) || endpointOf(member).includes(value) || textOf(member).includes(value);
+  });
+  return (member) => tests.every((test) => test(member));
 }
 
 /** True if the member has the tag with this value. The agent version can be searched like a tag. */
@@ -40,9 +48,9 @@ function isTagged({ tags, agent }: MemberRecord, key: string, value: string): bo
 }
 
 function textOf(member: MemberRecord): string {
-  const { name, address, agent } = member;
+  const { name, address } = member;
   const values = userTagsOf(member).map(([, value]) => value);
-  return unquoted([name, address, agent, ...values, ...dutiesOf(member)].join(' ').toLowerCase());
+  return unquoted([name, address, ...values, ...dutiesOf(member)].join(' ').toLowerCase());
 }
 
 /** Returns a member's tags, except the tags that reeve uses internally. */

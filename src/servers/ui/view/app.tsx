@@ -1,5 +1,15 @@
 import type { JSX } from 'preact';
-import { SIDE_TABS, selected, showView, sideTab, VIEWS, type View, view } from '../data/state.ts';
+import {
+  answer,
+  SIDE_TABS,
+  selected,
+  showView,
+  sideTab,
+  stale,
+  VIEWS,
+  type View,
+  view,
+} from '../data/state.ts';
 import { Activity } from './activity.tsx';
 import { Files } from './files.tsx';
 import { Headline } from './headline.tsx';
@@ -34,14 +44,14 @@ export function App(): JSX.Element {
   };
   const List = LISTS[view.value];
   return (
-    <div class="page" data-tab={sideTab.value ?? 'List'}>
+    <div class="page" data-tab={sideTab.value ?? 'List'} data-stale={stale.value}>
       <Notices />
       <Headline />
       <main>
         <List />
         <div class="side">
           <NetworkMap />
-          {selected.value === '' ? (
+          {selected.value === '' || answer.value === undefined ? (
             <>
               <Releases />
               <Problems />

@@ -99,7 +99,7 @@ export function Search({ label, placeholder, enterList }: SearchProps): JSX.Elem
   );
 }
 
-const STATUSES = ['failed', 'alive', 'leaving', 'left'];
+const STATUSES = ['failed', 'alive', 'leaving', 'stopped', 'left'];
 
 function Statuses(): JSX.Element {
   const counts = countByStatus(found.value);
@@ -133,7 +133,7 @@ function Statuses(): JSX.Element {
             status.value = value;
           }}
         >
-          {STATUSES.includes(value) && <StatusIcon shape={value} />}
+          {STATUSES.includes(value) && <StatusIcon shape={value === 'stopped' ? 'left' : value} />}
           {label} <span class="count">{count.toLocaleString('en')}</span>
         </button>
       ))}

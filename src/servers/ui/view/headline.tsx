@@ -1,36 +1,20 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { escapeLineForTerminal } from '../../../base/terminal-escape.ts';
-import { ahead, answer, diagnosis, link, members, services, stale } from '../data/state.ts';
+import { ahead, answer, headline, stale } from '../data/state.ts';
 import { exactTimeOf } from '../model/format.ts';
-import { headlineOf } from '../model/headline.ts';
 import { ThemeButton } from './theme.tsx';
 
 /** A headline with more characters than this uses a smaller font, to leave room for the lists. */
 const LONG = 160;
 
-function noDataText(): string {
-  return link.value.state === 'starting' ? 'Connecting to the agent…' : 'No data yet.';
-}
-
 export function Headline(): JSX.Element {
-  const { problem, rest } = headlineOf(diagnosis.value, members.value, services.value);
-  const isKnown = answer.value !== undefined;
-  const isStale = stale.value;
-  useEffect(() => {
-    // The tab title must not present stale data as current.
-    const text = isStale ? 'Out of date.' : (problem ?? rest);
-    document.title = isKnown ? escapeLineForTerminal(`${text} ${answer.value?.node} · reeve`) : 'reeve';
-    const icons = document.getElementById('page')?.dataset;
-    const icon = problem === undefined && !isStale ? icons?.['well'] : icons?.['trouble'];
-    if (icon !== undefined) document.querySelector('link[rel="icon"]')?.setAttribute('href', icon);
-  }, [problem, rest, isKnown, isStale]);
+  const { problem, rest } = headline.value;
   return (
     <header class="top">
-      <h1 class={`${problem ?? ''}${rest}`.length > LONG ? 'long' : undefined} data-stale={isStale}>
+      <h1 class={`${problem ?? ''}${rest}`.length > LONG ? 'long' : undefined} data-stale={stale.value}>
         <span role="status">
-          {isKnown && problem !== undefined && <strong>{problem} </strong>}
-          {isKnown ? rest : noDataText()}
+          {problem !== undefined && <strong>{problem} </strong>}
+          {rest}
         </span>
       </h1>
       <p class="seen">

@@ -1,7 +1,8 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { query, selected, stale, status, type View } from '../data/state.ts';
+import { query, selected, status, type View } from '../data/state.ts';
 import { Search, ViewChoice } from './filters.tsx';
+import { useTopOnSearch } from './visible-rows.ts';
 
 /** The number of rows that a list shows at first, and that each click on its "Show more" button adds. */
 export const PAGE_SIZE = 50;
@@ -21,6 +22,7 @@ interface CatalogProps {
 export function Catalog({ title, hint, children }: CatalogProps): JSX.Element {
   const name = title.toLowerCase();
   const list = useRef<HTMLDivElement>(null);
+  useTopOnSearch(list);
   const rows = (): HTMLElement[] => [...(list.current?.querySelectorAll<HTMLElement>(ROWS) ?? [])];
   useEffect(() => {
     const move = (event: KeyboardEvent): void => {
@@ -35,7 +37,7 @@ export function Catalog({ title, hint, children }: CatalogProps): JSX.Element {
     return () => removeEventListener('keydown', move);
   }, []);
   return (
-    <section class={`roll plain ${name}`} aria-labelledby="catalog-title" data-stale={stale.value}>
+    <section class={`roll plain ${name}`} aria-labelledby="catalog-title">
       <h2 class="hidden" id="catalog-title">
         {title}
       </h2>

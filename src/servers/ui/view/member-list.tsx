@@ -1,29 +1,22 @@
 import type { JSX, RefObject } from 'preact';
-import { useImperativeHandle, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useImperativeHandle, useMemo, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import { MAINT_TAG } from '../../../api/service.ts';
-import {
-  failingServices,
-  memberProblems,
-  members,
-  now,
-  releases,
-  selected,
-  shown,
-  stale,
-} from '../data/state.ts';
+import { failingServices, memberProblems, members, now, releases, selected, shown } from '../data/state.ts';
 import { columnWidthsOf, tagsTextOf } from '../model/columns.ts';
 import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
 import { briefTimeOf, countOf, listOf, rttOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
+import { failedHostsOf } from '../model/releases.ts';
 import { isOut, SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/service-status.ts';
 import { Cursor } from './cursor.tsx';
 import { Filters } from './filters.tsx';
 import { LaneView } from './lane.tsx';
 import { NoMatch } from './list-parts.tsx';
+import { useKeptFocus, useRowFocus } from './row-focus.ts';
 import { StatusIcon } from './status-icon.tsx';
 import { CutOff, Timeline } from './timeline.tsx';
-import { useVisibleRows } from './visible-rows.ts';
+import { useTopOnSearch, useVisibleRows } from './visible-rows.ts';
 
 interface RowList {
   /** Scrolls to a row, and focuses it. */
@@ -40,7 +33,6 @@ export function MemberList(): JSX.Element {
       class="roll"
       id="members"
       aria-labelledby="members-title"
-      data-stale={stale.value}
       style={{
         '--name': `${name}rem`,
         '--long-name': `${longName}rem`,
@@ -84,27 +76,7 @@ function EmptyList(): JSX.Element {
  */
 const HIGH = 36;
 
-/**
- * Returns a function that focuses a row. A row outside the viewport gets the focus as soon as the row has
- * been rendered.
- */
-function useRowFocus(box: RefObject<HTMLElement | null>): (index: number) => void {
-  const wanted = useRef<number | undefined>(undefined);
-  const focusIfRendered = (): void => {
-    if (wanted.current === undefined) return;
-    const row = box.current?.querySelector<HTMLElement>(`[data-row="${wanted.current}"]`);
-    if (!row) return;
-    wanted.current = undefined;
-    row.focus({ preventScroll: true });
-  };
-  useLayoutEffect(focusIfRendered);
-  return (index) => {
-    wanted.current = index;
-    focusIfRendered();
-  };
-}
-
-/** Renders only the visible rows. One row is in the tab order, and the arrow keys move to the other rows. */
+/** Renders the visible rows and the last focused one. One row is in the tab order, and the arrow keys reach the others. */
 function Rows({
   rows,
   list,
@@ -113,9 +85,16 @@ function Rows({
   list: RefObject<RowList | null>;
 }): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
-  const [current, setCurrent] = useState(0);
-  const { first, last, height, reveal } = useVisibleRows(box, rows.length);
+  const [focused, setFocused] = useState<string>();
+  const current = rows.findIndex(({ name }) => name === focused);
+  const visible = useVisibleRows(box, rows.length);
+  const { first, last, height, reveal } = visible;
   const focusRow = useRowFocus(box);
+  useKeptFocus(box, visible);
+  useTopOnSearch(box);
+  const rendered = [...rows.entries()].filter(
+    ([index]) => index === current || (index >= first && index < last),
+  );
   const tabbable = current >= first && current < last ? current : first;
   const goTo = (index: number): void => {
     reveal(index);
@@ -145,19 +124,19 @@ function Rows({
     >
       <CutOff />
       <ul style={{ height: `${rows.length * height}px` }}>
-        {rows.slice(first, last).map((member, index) => (
+        {rendered.map(([index, member]) => (
           <li
             key={member.name}
-            style={{ transform: `translateY(${(first + index) * height}px)` }}
+            style={{ transform: `translateY(${index * height}px)` }}
             aria-setsize={rows.length}
-            aria-posinset={first + index + 1}
+            aria-posinset={index + 1}
           >
             <Row
               member={member}
-              index={first + index}
-              tabbable={first + index === tabbable}
+              index={index}
+              tabbable={index === tabbable}
               move={move}
-              onFocus={setCurrent}
+              onFocus={setFocused}
             />
           </li>
         ))}
@@ -206,8 +185,11 @@ interface Mark {
 /** Returns the most important reason why a member's row needs attention. */
 function markOf(member: MemberRecord): Mark | undefined {
   const isAlive = member.status === 'alive';
-  const failedJob = releases.value.find(({ hosts }) => hosts['failed']?.includes(member.name))?.job;
-  if (failedJob !== undefined) {
+  const failedJob = releases.value.find(
+    (release) =>
+      release.hosts['failed']?.includes(member.name) || failedHostsOf(release).includes(member.name),
+  )?.job;
+  if (isAlive && failedJob !== undefined) {
     const label = (
       <>
         <span>{failedJob}</span> failed
@@ -233,7 +215,7 @@ interface RowProps {
   readonly index: number;
   readonly tabbable: boolean;
   readonly move: (event: KeyboardEvent, from: number) => void;
-  readonly onFocus: (index: number) => void;
+  readonly onFocus: (name: string) => void;
 }
 
 function Row({ member, index, tabbable, move, onFocus }: RowProps): JSX.Element {
@@ -251,7 +233,7 @@ function Row({ member, index, tabbable, move, onFocus }: RowProps): JSX.Element 
       tabIndex={tabbable ? 0 : -1}
       aria-current={selected.value === name}
       onKeyDown={(event) => move(event, index)}
-      onFocus={() => onFocus(index)}
+      onFocus={() => onFocus(name)}
       onClick={() => {
         selected.value = selected.value === name ? '' : name;
       }}

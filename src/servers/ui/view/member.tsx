@@ -9,15 +9,14 @@ import {
   memberProblems,
   members,
   now,
-  query,
   selected,
   services,
-  showView,
+  showTagged,
 } from '../data/state.ts';
 import { dutiesOf } from '../model/duties.ts';
 import { describeEntry, entriesAbout, exactTimeOf, rttOf, timeOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
-import { userTagsOf, withTag } from '../model/search.ts';
+import { userTagsOf } from '../model/search.ts';
 import { serviceStatusOf } from '../model/service-status.ts';
 import { endpointOf, INSTANCE_LABELS, instancesInOrder, shapeOf } from '../model/services.ts';
 import { MemberProblems } from './problems.tsx';
@@ -182,10 +181,7 @@ function Facts({ member }: { member: MemberRecord }): JSX.Element {
             key={key}
             type="button"
             title="Show all members with this tag"
-            onClick={() => {
-              showView('Members');
-              query.value = withTag(query.value, key, value);
-            }}
+            onClick={() => showTagged(key, value)}
           >
             {key}={value}
           </button>

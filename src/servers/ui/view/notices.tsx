@@ -1,5 +1,5 @@
-import type { JSX } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
+import type { JSX, RefObject } from 'preact';
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
 import { rememberToken, tokenProblem } from '../data/api.ts';
 import { answer, areProblemsStale, areServicesStale, link, now } from '../data/state.ts';
 import { sentence, timeOf } from '../model/format.ts';
@@ -9,6 +9,8 @@ import { StatusIcon } from './status-icon.tsx';
 /** Shows warnings at the top of the page if the displayed data may be unreliable. */
 export function Notices(): JSX.Element {
   const { state, since, why = '' } = link.value;
+  const box = useRef<HTMLDivElement>(null);
+  usePublishedHeight(box);
   const lines = [...(answer.value?.warnings ?? [])];
   if (state === 'live' && areServicesStale.value)
     lines.push('Cannot load the services from the agent, so their health may be out of date. Retrying.');
@@ -27,7 +29,7 @@ export function Notices(): JSX.Element {
     lines.unshift(last);
   }
   return (
-    <div class="notices" role="alert">
+    <div class="notices" role="alert" ref={box}>
       {lines.map((line) => (
         <p key={line}>
           <StatusIcon shape="warning" />
@@ -39,6 +41,19 @@ export function Notices(): JSX.Element {
       {state === 'locked' && <Lock />}
     </div>
   );
+}
+
+/** On a narrow screen, the notices stay at the top, and a member's panel begins at `--notices`. */
+function usePublishedHeight(box: RefObject<HTMLElement | null>): void {
+  useLayoutEffect(() => {
+    const element = box.current;
+    if (element === null) return undefined;
+    const observer = new ResizeObserver(() =>
+      document.documentElement.style.setProperty('--notices', `${element.offsetHeight}px`),
+    );
+    observer.observe(element);
+    return () => observer.disconnect();
+  }, [box]);
 }
 
 /** Prompts for the agent's access token. */

@@ -23,6 +23,13 @@ const STATE_NAMES: Readonly<Record<HostState, string>> = {
   unknown: 'unknown',
 };
 
+/** Before its first complete run, a job has no current run that a host could have or be ahead of. */
+const FIRST_STATE_NAMES: typeof STATE_NAMES = {
+  ...STATE_NAMES,
+  current: 'no run yet',
+  later: 'a partial run',
+};
+
 /** Shows the verdict on each job with `catch_up`, and which hosts have its current run. */
 export function Releases(): JSX.Element | null {
   if (releases.value.length === 0) return null;
@@ -60,6 +67,7 @@ export function MemberReleases({ name }: { name: string }): JSX.Element | null {
 function iconOf(release: ReleaseFinding): string {
   if (release.needsOperator) return 'failed';
   if (release.setback !== undefined) return 'warning';
+  if (release.verdict === 'ok' && release.run === undefined) return 'left';
   return { ok: 'done', deploying: 'active', differs: 'warning' }[release.verdict];
 }
 
@@ -78,7 +86,7 @@ function Release({ release, groups }: ReleaseProps): JSX.Element {
         <dl>
           {groups.map(([state, names]) => (
             <div key={state} data-state={state}>
-              <dt>{STATE_NAMES[state]}</dt>
+              <dt>{(run === undefined ? FIRST_STATE_NAMES : STATE_NAMES)[state]}</dt>
               <Hosts names={names} />
             </div>
           ))}

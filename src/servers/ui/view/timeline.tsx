@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { chosenHours, hours, memberHistories, members, past, recorded, stretch } from '../data/state.ts';
 import { countOf, dayOf, timeOf } from '../model/format.ts';
-import { cutOff, failedOverTime, laneOf, type Stretch } from '../model/lanes.ts';
+import { cutOff, failedOverTime, lanesWithHistory, type Stretch } from '../model/lanes.ts';
 import { HOURS, rangeLabelOf } from '../model/time-range.ts';
 import { percent } from './lane.tsx';
 
@@ -16,9 +16,7 @@ const TWO_DAYS_MS = 172_800_000;
 /** The time axis of the lanes. Above the axis, a chart shows the number of failed members. */
 export function Timeline(): JSX.Element {
   const time = stretch.value;
-  const lanes = members.value
-    .filter(({ name, status }) => status === 'failed' || memberHistories.value.of.has(name))
-    .map((member) => laneOf(memberHistories.value, member, recorded.value));
+  const lanes = lanesWithHistory(memberHistories.value, members.value, recorded.value);
   const failed = failedOverTime(lanes, time, PARTS);
   const max = Math.max(...failed);
   return (
@@ -75,7 +73,7 @@ export function CutOff(): JSX.Element {
   const time = stretch.value;
   return (
     <div class="cut-off" aria-hidden="true">
-      {cutOff(past.value, time).map(({ from, to }) => (
+      {cutOff(past.value, { from: time.from, to: recorded.value.to }).map(({ from, to }) => (
         <i
           key={from}
           style={{ left: percent(from, time), width: percent(time.from + to - from, time) }}

@@ -7,6 +7,7 @@ import {
   failedOverTime,
   type Lane,
   laneOf,
+  lanesWithHistory,
   memberHistoriesOf,
 } from '../../../../src/servers/ui/model/lanes.ts';
 
@@ -153,5 +154,12 @@ describe('failures over time', () => {
       { spans: [failed(121, 122), failed(125, 126), failed(170, 200)], marks: [] },
     ];
     expect(failedOverTime(lanes, STRETCH, 10)).toEqual([1, 1, 2, 0, 0, 0, 0, 1, 1, 1]);
+  });
+
+  it('do not add up in one part unless they overlap, and include a member that was removed', () => {
+    const lanes = lanesWithHistory(memberHistoriesOf(entries('101 failed', '104 reap')), [], STRETCH);
+    expect(failedOverTime(lanes, STRETCH, 2)).toEqual([1, 0]);
+    const next: Lane = { spans: [{ from: 104, to: 108, state: 'failed' }], marks: [] };
+    expect(failedOverTime([...lanes, next], STRETCH, 2)).toEqual([1, 0]);
   });
 });

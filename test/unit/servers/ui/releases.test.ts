@@ -22,7 +22,7 @@ function release(fields: Partial<ReleaseRecord>): ReleaseRecord {
 }
 
 function ended(state: RunSummary['state'], ...failedOn: string[]): RunSummary {
-  return { id: 'r2', state, ...(failedOn.length > 0 && { failedOn }) } as RunSummary;
+  return { id: 'r2', state, counts: {}, ...(failedOn.length > 0 && { failedOn }) } as RunSummary;
 }
 
 function problem(what: string, ...members: string[]): ClusterProblem {
@@ -52,6 +52,16 @@ it.each<[string, Partial<ReleaseRecord>, string | undefined, string]>([
     'a failed run that is current, and that its failed host has repeated',
     { run: 'r2', verdict: 'ok', hosts: { current: ['web1'] }, last: ended('failed', 'web1') },
     undefined,
+    ALIVE,
+  ],
+  [
+    'more failures than the run names',
+    {
+      hosts: { later: ['web1'] },
+      repairs,
+      last: { ...ended('failed', 'web1'), counts: { failed: 30, unknown: 1 } },
+    },
+    'deploy failed on web1 and 30 others.',
     ALIVE,
   ],
   ['a successful run', { verdict: 'ok', last: ended('succeeded') }, undefined, ALIVE],
