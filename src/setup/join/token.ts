@@ -30,7 +30,7 @@ export function encodeToken({ key, label, addresses }: JoinToken): string {
 }
 
 /** Returns the token for an agent's cluster. Throws if the cluster has no key. */
-export function tokenOf({ keys: [primary], label, addresses }: JoinInfo): string {
+function tokenOf({ keys: [primary], label, addresses }: JoinInfo): string {
   if (primary === undefined) {
     throw fixable(
       'This agent has no gossip key, so there is no join token.',

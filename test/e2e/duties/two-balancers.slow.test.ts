@@ -98,7 +98,7 @@ describe.runIf(hasKeepalived && canRunLab('two load balancers'))(
         host.succeed(webs.includes(host) ? APP : balancerFor(webs));
       }
       startKeepalived(lb2, VIRTUAL_IP);
-      [token] = /reeve1-[\w-]+/.exec(lb1.succeed('reeve init')) ?? [];
+      token = lb1.succeed('reeve init >/dev/null; reeve token -q').trim();
       await Promise.all([
         on([lb2], `sudo reeve join ${token}`),
         on(webs, `sudo reeve join -tag role=web ${token}`),

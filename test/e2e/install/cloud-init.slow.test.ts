@@ -72,7 +72,9 @@ describe.runIf(canRunLab('cloud-init'))('cloud-init', { timeout: MAX_TEST_MS }, 
 
   it("adds an ephemeral host with the autoscaling guide's user data", async () => {
     const { lb, spot } = lab.hosts;
-    const token = /reeve1-\S+/.exec(lb.succeed('dpkg -i /opt/reeve/*.deb; reeve init'))?.[0] ?? '';
+    const token = lb
+      .succeed('{ dpkg -i /opt/reeve/*.deb; reeve init; } >/dev/null 2>&1; reeve token -q')
+      .trim();
     lab.addDnsRecord('members.example.internal', lb.address);
     await launch(spot, AUTOSCALING.replace('TOKEN', token));
     await expect.poll(() => aliveWebs(lb), { timeout: 60_000 }).toEqual(['spot']);

@@ -83,7 +83,7 @@ describe.runIf(canRunLab('rolling jobs'))('rolling jobs behind HAProxy', { timeo
       on(webs, APP),
       on([lb], HAPROXY),
     ]);
-    const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init')) ?? [];
+    const token = lb.succeed('reeve init >/dev/null; reeve token -q').trim();
     await on(webs, `reeve join -tag role=web ${token}`);
     const install = `sudo install /dev/stdin /etc/reeve/switch-release.sh <<'END'\n${SCRIPT}END\n`;
     await Promise.all(webs.map((host) => host.admin.succeedAsync(install)));

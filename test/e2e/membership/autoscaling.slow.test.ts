@@ -62,7 +62,8 @@ describe.runIf(canRunLab('the autoscaling guide'))('the autoscaling guide', { ti
     lab.addDnsRecord('members.example.internal', lb.privateAddress);
     for (const host of Object.values(lab.hosts)) installBuild(host);
     for (const host of Object.values(webs)) host.succeed(IMAGE);
-    token = /reeve1-\S+/.exec(webs.web1.succeed(INIT))?.[0] ?? '';
+    webs.web1.succeed(INIT);
+    token = webs.web1.succeed('reeve token -q').trim();
     lb.succeed(`sed -i '/^defaults/a retries 0' /etc/haproxy/haproxy.cfg; systemctl enable --now haproxy`);
     lb.succeed(BALANCER.replace('TOKEN', token));
     load = new Load(lab.gateway, lb, 100, join(folder, 'requests.log'));

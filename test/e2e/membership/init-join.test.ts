@@ -46,7 +46,9 @@ it('init and join form an encrypted cluster, and reject every token that does no
   expect(statSync(join(a, 'keyring')).mode & 0o777).toBe(0o600);
   const first = await startAgent(a, 1, '-label=shop');
   const token = await first.token();
-  expect((await reeve(['init', '-config-dir', a])).text).toContain(token);
+  const repeated = await reeve(['init', '-config-dir', a]);
+  expect(repeated.text).toContain(`join ${NET}.1\n`);
+  expect(repeated.text).not.toContain('reeve1-');
 
   const silent = createServer().listen(0, `${NET}.8`);
   onTestFinished(() => void silent.close());

@@ -58,7 +58,7 @@ it.runIf(canRunLab('key rotation'))(
     expect(lb.succeed('cat /etc/reeve/keyring')).toBe(oldKeyring);
     const output = lb.succeed('reeve keys -rotate -force 2>&1');
     expect(output).toMatch(/still trust the old key.*: web2$/m);
-    const [token] = /reeve1-\S+/.exec(output) ?? [];
+    const token = lb.succeed('reeve token -q').trim();
 
     await web2.powerOn();
     web2.succeed(UNTIL_SERVING);

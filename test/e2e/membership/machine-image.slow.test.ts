@@ -16,7 +16,7 @@ it.runIf(canRunLab('machine images')).each(['address', 'token'])(
     for (const host of [prod, staging, web]) installBuild(host);
     const startCluster = async (host) => {
       const output = await host.succeedAsync(
-        kind === 'token' ? 'reeve init' : 'systemctl enable --now reeve',
+        kind === 'token' ? 'reeve init; reeve token -q' : 'systemctl enable --now reeve',
       );
       return /reeve1-[\w-]+/.exec(output)?.[0] ?? host.address;
     };

@@ -32,7 +32,7 @@ it.runIf(canRunLab('reboots behind an HTTP check'))(
       installBuild(host);
       host.succeed(`${APP}; ${READY}`);
     }
-    const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init -tag role=web')) ?? [];
+    const token = lb.succeed('reeve init -tag role=web >/dev/null; reeve token -q').trim();
     for (const host of [web1, web2]) host.succeed(`reeve join -tag role=web ${token}`);
     lb.succeed(BALANCER);
     expect(lb.succeed('reeve recipe add haproxy -set backend=app -now')).toContain(

@@ -60,7 +60,7 @@ describe.runIf(canRunLab('two recipes'))('Caddy and nftables', { timeout: 180_00
       host.succeed(serveOn(host === hub ? 5432 : 80));
       if (host !== hub) host.succeed(`echo '${JSON.stringify(DEPLOY)}' >/etc/reeve/deploy.json`);
     }
-    [token] = /reeve1-[\w-]+/.exec(hub.succeed('reeve init')) ?? [];
+    token = hub.succeed('reeve init >/dev/null; reeve token -q').trim();
     await hub.until('the unprotected port responds', () => reaches(web1));
   }, MAX_LAB_START_MS);
   afterAll(() => lab?.close());

@@ -47,7 +47,7 @@ describe.runIf(hasNginx && canRunLab('dropped reloads'))('a dropped reload', { t
       host.succeed(APP);
     }
     lb.copy(NGINX, '/usr/sbin');
-    const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init -tag role=web')) ?? [];
+    const token = lb.succeed('reeve init -tag role=web >/dev/null; reeve token -q').trim();
     web.succeed(`reeve join -tag role=web ${token}`);
   }, MAX_LAB_START_MS);
   afterAll(() => lab?.close());

@@ -33,7 +33,7 @@ it.runIf(hasNginx && canRunLab('a slow nginx'))(
     const { lb, web } = lab.hosts;
     for (const host of [lb, web]) installBuild(host);
     lb.copy(NGINX, '/usr/sbin');
-    const [token] = /reeve1-[\w-]+/.exec(await lb.succeedAsync('reeve init -tag role=web')) ?? [];
+    const token = (await lb.succeedAsync('reeve init -tag role=web >/dev/null; reeve token -q')).trim();
     await web.succeedAsync(`reeve join -tag role=web ${token}`);
     await lb.succeedAsync(SET_UP);
     await lb.until('six loaded files', () => lb.run('reeve health').code === 0);

@@ -81,7 +81,7 @@ describe
       lb.succeed('systemctl enable --now reeve; reeve tags -save -set role=web');
       web.succeed('systemctl enable --now reeve; reeve join -tag role=web 10.0.0.1');
     } else {
-      const [token] = /reeve1-[\w-]+/.exec(lb.succeed('reeve init -tag role=web')) ?? [];
+      const token = lb.succeed('reeve init -tag role=web >/dev/null; reeve token -q').trim();
       web.succeed(`reeve join -tag role=web ${token}`);
     }
     lb.copy(NGINX, '/usr/sbin');

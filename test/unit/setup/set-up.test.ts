@@ -2,9 +2,9 @@ import { chownSync, existsSync, statSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemHost } from '../../../src/agent/config/host.ts';
-import { decodeBase64, encodeBase64 } from '../../../src/base/base64.ts';
+import { decodeBase64 } from '../../../src/base/base64.ts';
 import { RpcClient } from '../../../src/servers/rpc/client/client.ts';
-import { decodeToken, encodeToken } from '../../../src/setup/join/token.ts';
+import { encodeToken } from '../../../src/setup/join/token.ts';
 import { systemctl } from '../../../src/system/systemd/systemctl.ts';
 import { FOREIGN_UID, has, needs } from '../../support/machine.ts';
 import { run } from '../cli/fake-context.ts';
@@ -64,14 +64,11 @@ describe('init', () => {
     ]);
   });
 
-  it('changes nothing and prints a token if the agent already has a key', async () => {
+  it('changes nothing and prints only its address if the agent already has a key', async () => {
     const host = new FakeHost();
     await host.startEncrypted(KEY);
     const before = host.files();
-    expect(decodeToken(await host.succeed('init'))).toMatchObject({
-      key: CLUSTER.key,
-      addresses: [{ ip: SELF }],
-    });
+    expect((await host.succeed('init')).split('\n').slice(-2)).toEqual([`  sudo reeve join ${SELF}`, '']);
     expect(host.files()).toEqual(before);
   });
 
@@ -369,11 +366,10 @@ describe('with a systemd unit', () => {
 });
 
 describe('with a systemd unit, as root', needs('root'), () => {
-  it("init gives the key to the unit's user, starts the service and prints a token", async () => {
+  it("init gives the key to the unit's user, and starts the service", async () => {
     const host = new FakeHost();
     host.installUnit('User=nobody');
-    const { key } = decodeToken(await host.succeed('init'));
-    expect(host.json('keyring')).toEqual([encodeBase64(key)]);
+    await host.succeed('init');
     expect(statSync(host.path('keyring')).uid).toBe(systemHost.user('nobody')?.uid);
     expect(host.systemctlCalls).toEqual(['enable', 'start']);
   });

@@ -16,9 +16,7 @@ function rotate(
   input = `${NEW}\n`,
 ) {
   const call = async (name: string) =>
-    name === 'keyrings'
-      ? structuredClone({ members })
-      : { keys: members[0]?.keys, label: '', addresses: ['10.0.0.1:7946'] };
+    name === 'keyrings' ? structuredClone({ members }) : { keys: members[0]?.keys, problems: [] };
   const keys = async ({ action, key = '' }: KeyRequest) => {
     const messages = new Map<string, string>();
     for (const one of members) {
@@ -51,7 +49,7 @@ it.each([3, 4, 5, 6, 7, 8])(
     expect(a.keys).toContain(b.keys[0]);
     expect(b.keys).toContain(a.keys[0]);
     const used = [...a.keys, ...b.keys];
-    expect(await rotate([a, b])).toMatchObject({ code: 0, stdout: expect.stringContaining('join reeve1-') });
+    expect(await rotate([a, b])).toMatchObject({ code: 0, stdout: expect.not.stringContaining('reeve1-') });
     expect([a.keys.length, b.keys]).toEqual([1, a.keys]);
     expect(used).not.toContain(a.keys[0]);
   },
