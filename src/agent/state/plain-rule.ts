@@ -22,17 +22,11 @@ const SYSTEM_FILE: PlainFile = {
   create: () => replaceFile(PLAIN_FILE, '', 0o644),
 };
 
-/**
- * True if this content of `peers.json` shows that its agent has had a peer but no key, under a release without the rule.
- * Such an agent writes the file only after it has met a peer, or to record one of the conditions below. A seed whose peers
- * were all ephemeral may have saved an empty list.
- */
+/** True if this content of `peers.json` proves that its agent has had a peer but no key, under a release without the rule. */
 export function wasPlainMember(json: unknown): boolean {
   const saved = s.parse(SAVED_PEERS, json);
   if (saved === undefined || saved.hasPlainRule || (saved.keyDigests ?? []).length > 0) return false;
-  if (saved.peers.length > 0 || saved.met) return true;
-  const wasAlone = saved.joinFailed || saved.wasAlone || saved.stateLost || saved.formerName !== undefined;
-  return !wasAlone && saved.met === undefined;
+  return saved.peers.length > 0 || saved.met === true;
 }
 
 /** True at the first start after an upgrade of a plain member. The previous process proves that even if it could not save. */

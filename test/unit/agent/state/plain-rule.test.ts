@@ -7,8 +7,8 @@ const diskWith = (text?: string) => ({ read: () => (text === undefined ? undefin
 describe('the state of an earlier release', () => {
   it.each([
     ['a member', { peers: [PEER], keyDigests: [] }, true],
-    ['a seed of ephemeral hosts', { peers: [] }, true],
-    ['a host that stops with leave', { peers: [], left: true }, true],
+    ['a host without saved peers', { peers: [] }, false],
+    ['a host that has left', { peers: [], left: true }, false],
     ['a member that had a key', { peers: [PEER], keyDigests: ['digest'] }, false],
     ['a host that has applied the rule', { peers: [PEER], hasPlainRule: true }, false],
     ['a host whose join has failed', { peers: [], joinFailed: true }, false],
