@@ -1,11 +1,11 @@
-// The `admit` command that a waiting `join` prints, and that `admit -` reads.
+// The lines that `join` prints, and that `admit -` reads.
 
 import { isIPv6 } from 'node:net';
 import { DEFAULT_BIND_PORT } from '../../agent/config/validate/address.ts';
 import { hostPort } from '../../base/address.ts';
 import { readPort, splitHostPort } from '../../base/host-port.ts';
 import type { Address } from '../../base/machine.ts';
-import { shellWord } from '../../base/text.ts';
+import { plural, shellWord } from '../../base/text.ts';
 import { shownCode } from './code.ts';
 
 /** `sudo reeve init && ` */
@@ -13,6 +13,8 @@ const INIT = String.raw`sudo \S+ init && `;
 /** `sudo reeve admit '[fd00::2]:7950' n17ap-504xc-xz0we-ve6tn` */
 const ADMIT = String.raw`sudo \S+ admit '?(?<address>[^\s']+)'? (?<code>\S+)`;
 const PRINTED = new RegExp(String.raw`^ +(?:${INIT})?${ADMIT}\s*$`);
+/** `Joined the cluster as 'web1'. It has 2 live members.` */
+const JOINED = /^Joined the cluster as '(?<name>.+)'\. It has \d+ /;
 
 export interface Application {
   readonly address: string;
@@ -29,6 +31,15 @@ export function admitCommand(program: string, { address, code }: Application, ne
 export function readAdmitCommand(line: string): Application | undefined {
   const { address, code } = PRINTED.exec(line)?.groups ?? {};
   return address === undefined || code === undefined ? undefined : { address, code };
+}
+
+export function joinedLine(name: string, liveCount: number): string {
+  return `Joined the cluster as '${name}'. It has ${plural(liveCount, 'live member')}.`;
+}
+
+/** Returns the name of the host that has joined, or undefined for any other line. */
+export function readJoinedLine(line: string): string | undefined {
+  return JOINED.exec(line)?.groups?.['name'];
 }
 
 /** Omits the default port. */

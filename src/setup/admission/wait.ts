@@ -10,6 +10,7 @@ import { fixable, warn } from '../../base/message.ts';
 import { startTimer } from '../../system/timers.ts';
 import type { SetupContext, SetupFlags } from '../context.ts';
 import { refuseAbsentMember } from '../former-cluster/absent-member.ts';
+import { refuseMember } from '../former-cluster/former-cluster.ts';
 import { type AgentState, type Host, readHost } from '../host/host.ts';
 import { type Miss, probe } from '../join/probe.ts';
 import type { JoinToken } from '../join/token.ts';
@@ -37,7 +38,8 @@ export async function joinByAdmission(
   const { host, agent, flags } = request;
   // The operator must not admit a host that would then refuse the key.
   if (agent !== undefined) refuseOtherCluster(agent, undefined);
-  if (!flags['new-cluster']) await refuseAbsentMember(host, agent, 'join');
+  if (flags['new-cluster']) refuseMember(host, agent);
+  else await refuseAbsentMember(host, agent, 'join');
   const interrupted = context.interrupted('SIGHUP');
   // The agent has no live peer, and holds the only port that the members' firewalls are known to allow.
   if (agent !== undefined) await controlService('stop', 'This host has not joined, because');

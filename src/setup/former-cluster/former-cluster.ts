@@ -1,6 +1,6 @@
 // What `init` and `join` do about the cluster that a host has left.
 
-import { lstatSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { systemHost } from '../../agent/config/host.ts';
 import { FRAGMENT_NAME } from '../../agent/config/saved-join.ts';
@@ -19,6 +19,7 @@ import { systemText } from '../../system/errors.ts';
 import { removeFile } from '../../system/files/files.ts';
 import { DEFAULT_CONFIG_DIR, START_SERVICE } from '../../system/systemd/installed-unit.ts';
 import type { SetupContext } from '../context.ts';
+import type { Facts } from '../host/facts.ts';
 import { type AgentState, awaitExit, connectTo, type Host } from '../host/host.ts';
 import {
   hasFormerCluster,
@@ -28,8 +29,9 @@ import {
   setAsidePeerFiles,
   statePath,
 } from '../host/saved-state.ts';
+import { hasPeers } from '../join/key-advice.ts';
 import { entriesOf, fileEntries, JOIN_KEYS, leadsToCluster } from '../plan/join-addresses.ts';
-import { keySetting } from '../plan/replace-key.ts';
+import { isSameCluster, keySetting, keysOf } from '../plan/replace-key.ts';
 import type { SetupRequest } from '../request.ts';
 import { releaseFormerServers } from './former-servers.ts';
 
@@ -59,8 +61,20 @@ export function formerKeyWarning(
   ];
 }
 
-/** Throws if `-new-cluster` would take a member out of its cluster, or could not separate the host from it. */
-export function refuseNewCluster(host: Host, agent: AgentState | undefined, request: SetupRequest): void {
+/**
+ * True if `-force` must act like `-new-cluster`. A cluster forgets a host that has left, and has never known a host that ran
+ * `init` by mistake, so neither can show that it belongs there. Neither has peers or settings of its own to lose.
+ */
+export function startsAfresh(facts: Facts, request: SetupRequest): boolean {
+  if (request.mode !== 'token' || !request.force) return false;
+  const { host, agent } = facts;
+  const hasOtherKey = keysOf(facts).some((key) => !equalBytes(key, request.token.key));
+  if (!hasOtherKey || hasPeers(host, agent) || isSameCluster(facts, request.answer)) return false;
+  return hasLeft(host) || !existsSync(statePath(host, SETTINGS_FILE) ?? '');
+}
+
+/** Throws if `-new-cluster` would take a member out of its cluster. */
+export function refuseMember(host: Host, agent: AgentState | undefined): void {
   const peers = [...(agent?.peers ?? []), ...(hasSavedPeers(host) ? savedPeers(host) : [])];
   if (peers.length > 0) {
     const start = agent === undefined ? 'start its agent and ' : '';
@@ -70,6 +84,11 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined, requ
       'Then repeat this command.',
     );
   }
+}
+
+/** Throws if `-new-cluster` would take a member out of its cluster, or could not separate the host from it. */
+export function refuseNewCluster(host: Host, agent: AgentState | undefined, request: SetupRequest): void {
+  refuseMember(host, agent);
   // A service's own user may be able to edit the configuration, and must not choose what root deletes.
   const { user } = host.launch;
   const uid = user === '' ? 0 : systemHost.user(user)?.uid;

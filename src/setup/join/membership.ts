@@ -4,11 +4,12 @@ import { hostPort } from '../../base/address.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { fixable, warn } from '../../base/message.ts';
-import { nameWord, plural } from '../../base/text.ts';
+import { nameWord } from '../../base/text.ts';
 import { explained } from '../../servers/rpc/client/advice.ts';
 import type { AgentClient } from '../../servers/rpc/client/client.ts';
 import { ifSupported } from '../../servers/rpc/client/if-supported.ts';
 import { sleep } from '../../system/timers.ts';
+import { joinedLine } from '../admission/command-line.ts';
 import type { SetupContext } from '../context.ts';
 import { type AgentState, addressOf, type Host, POLL_MS } from '../host/host.ts';
 import type { AddressPlan } from '../plan/advertise-address.ts';
@@ -119,7 +120,7 @@ export class Membership {
     // Until its next state sync, the agent's health would still report the reserved name.
     if (this.#reservedSince !== undefined) await this.#join(client, name, timeoutMs);
     await this.#warnIfBlocked(client, own);
-    this.#context.out.line(`Joined the cluster as '${name}'. It has ${plural(liveCount, 'live member')}.`);
+    this.#context.out.line(joinedLine(name, liveCount));
   }
 
   /** Throws if another agent with this host's name still answers at `address` after the first three rounds. */

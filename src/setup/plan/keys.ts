@@ -1,14 +1,16 @@
-// Decides which gossip keys a host gets, or why it must keep its keys. The functions are pure.
+// Decides which gossip keys a host gets, or why it must keep its keys.
 
 import { equalBytes } from '../../base/bytes.ts';
 import { fixable } from '../../base/message.ts';
 import type { Facts } from '../host/facts.ts';
 import type { AgentState, Host } from '../host/host.ts';
+import { historyOf, tokenAdvice } from '../join/key-advice.ts';
 import { type JoinToken, MIGRATION } from '../join/token.ts';
 import type { SetupRequest, TokenRequest } from '../request.ts';
 import { entriesOf, fileEntries } from './join-addresses.ts';
-import { mustReplaceKeys } from './replace-key.ts';
+import { isSameCluster, mustReplaceKeys } from './replace-key.ts';
 
+const LEAVE = "To take this host out of the cluster first, run 'reeve leave'.";
 const MOVE = "To move it, add -new-cluster. If it is still in its old cluster, first run 'reeve leave'.";
 
 export interface KeyPlan {
@@ -34,9 +36,10 @@ function withToken(facts: Facts, request: TokenRequest): KeyPlan {
   const { encryptKey, label } = host.config;
   const { token } = request;
   const replacesKeys = request.newCluster || (request.force && mustReplaceKeys(facts, request));
-  if (agent !== undefined) refuseOtherCluster(agent, replacesKeys ? undefined : token);
-  if (savedKeys !== undefined && !replacesKeys) refuseOtherKey(savedKeys, token, keyringPath);
-  if (encryptKey !== undefined) refuseOtherKey([encryptKey], token, keySource(host));
+  const fix = tokenAdvice(historyOf(host, agent, isSameCluster(facts, request.answer)));
+  if (agent !== undefined) refuseOtherCluster(agent, replacesKeys ? undefined : token, fix);
+  if (savedKeys !== undefined && !replacesKeys) refuseOtherKey(savedKeys, token, keyringPath, fix);
+  if (encryptKey !== undefined) refuseOtherKey([encryptKey], token, keySource(host), fix);
   const labels = request.newCluster ? operatorLabels(facts) : [label];
   for (const configured of labels) if (configured !== '') refuseOtherLabel(configured, token);
   return withKey(facts, token.key, replacesKeys);
@@ -62,28 +65,28 @@ function withKey(
 }
 
 /** Throws if the token, or a new key, would take a running agent out of its cluster. */
-export function refuseOtherCluster({ keys, peers, label }: AgentState, token: JoinToken | undefined): void {
-  if (keys.length === 0 && peers.length > 0) throw plaintextMember();
+export function refuseOtherCluster(
+  { keys, peers, label }: AgentState,
+  token: JoinToken | undefined,
+  fix?: string,
+): void {
+  if (keys.length === 0 && peers.length > 0) throw plaintextMember(fix ?? LEAVE);
   if (token === undefined || label === undefined) return;
-  refuseOtherKey(keys, token, 'the running agent');
+  refuseOtherKey(keys, token, 'the running agent', fix ?? MOVE);
   refuseOtherLabel(label, token);
 }
 
-function plaintextMember(): Error {
+function plaintextMember(fix: string): Error {
   return fixable(
     'This host is a member of a cluster without a gossip key, and a key would cut it off. Nothing was changed.',
-    "To take this host out of the cluster first, run 'reeve leave'.",
+    fix,
     MIGRATION,
   );
 }
 
-function refuseOtherKey(keys: readonly Uint8Array[], token: JoinToken, where: string): void {
+function refuseOtherKey(keys: readonly Uint8Array[], token: JoinToken, where: string, fix: string): void {
   if (keys.some((key) => equalBytes(key, token.key))) return;
-  throw fixable(
-    `This host already has a different gossip key (in ${where}). Nothing was changed.`,
-    'If the host missed a key rotation, repeat this command with -force.',
-    MOVE,
-  );
+  throw fixable(`This host already has a different gossip key (in ${where}). Nothing was changed.`, fix);
 }
 
 function refuseOtherLabel(label: string, token: JoinToken): void {

@@ -8,11 +8,10 @@ import type { TokenRequest } from '../request.ts';
 
 /** Decides whether `join -force` replaces this host's keys. Throws if the keys differ but must not be replaced. */
 export function mustReplaceKeys(facts: Facts, { token, answer }: TokenRequest): boolean {
-  const { host, agent, savedKeys: saved } = facts;
+  const { host } = facts;
   const { encryptKey } = host.config;
-  const keys = [...(saved ?? []), ...(agent?.keys ?? []), ...(encryptKey ? [encryptKey] : [])];
   const isCurrent = (key: Uint8Array): boolean => equalBytes(key, token.key);
-  if (keys.every(isCurrent)) return false;
+  if (keysOf(facts).every(isCurrent)) return false;
   if (host.launch.hasHiddenKey || (encryptKey !== undefined && !isCurrent(encryptKey))) {
     throw fixable(
       "This host's gossip key is not in a keyring file, so -force cannot replace it. Nothing was changed.",
@@ -27,15 +26,21 @@ export function mustReplaceKeys(facts: Facts, { token, answer }: TokenRequest): 
   );
 }
 
+/** The keys in the host's files, and those of its running agent. */
+export function keysOf({ host: { config }, agent, savedKeys = [] }: Facts): Uint8Array[] {
+  return [...savedKeys, ...(agent?.keys ?? []), ...(config.encryptKey ? [config.encryptKey] : [])];
+}
+
 export function keySetting({ config: { values, merged }, launch }: Host): string {
   if (launch.hasHiddenKey) return "the agent's flag -encrypt";
-  const key = values.encrypt_key_file === '' ? 'encrypt_key' : 'encrypt_key_file';
+  const key =
+    (['keyring_file', 'encrypt_key_file'] as const).find((name) => values[name] !== '') ?? 'encrypt_key';
   const where = merged.origins.get(key)?.at(-1)?.at;
   return `the setting '${key}'${where === undefined ? '' : ` (${where})`}`;
 }
 
 /** Compares addresses too, because names such as web1 occur in many clusters. */
-function isSameCluster({ host, agent, localIps, savedPeers }: Facts, { addresses }: Answer): boolean {
+export function isSameCluster({ host, agent, localIps, savedPeers }: Facts, { addresses }: Answer): boolean {
   const name = agent?.name ?? host.config.nodeName;
   const running = [...(agent?.peers ?? []), ...(agent?.self ? [agent.self] : [])];
   const known = [

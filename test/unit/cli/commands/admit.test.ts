@@ -1,6 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { run } from '../fake-context.ts';
+import { joinedLine } from '../../../../src/setup/admission/command-line.ts';
+import { member, run } from '../fake-context.ts';
 
 const memberWith = (keys: string[]) => ({ call: async () => ({ keys, label: '', addresses: [] }) });
 const MEMBER = memberWith([Buffer.alloc(32).toString('base64')]);
@@ -30,4 +31,13 @@ it('stops reading at an endless line', async () => {
   }
   const { code, stderr } = await run(['admit', '-'], { client: MEMBER, stdin: Readable.from(endless()) });
   expect([code, stderr]).toEqual([1, expect.stringContaining('a line exceeds the limit')]);
+});
+
+it.each([
+  ['web1', { code: 0, stdout: "'web1' is already a member.\n" }],
+  ['stranger', { code: 1, stderr: expect.stringContaining('lists no such live member') }],
+])('checks the membership of %s, whose join has needed no admission', async (name, outcome) => {
+  const client = { ...MEMBER, members: async () => [member('web1')] };
+  const stdin = Readable.from([`The configuration is already up to date.\n${joinedLine(name, 2)}\n`]);
+  expect(await run(['admit', '-'], { client, stdin })).toMatchObject(outcome);
 });
