@@ -1,6 +1,7 @@
 # The reeve container image. Run `npm run package` to build release/reeve, then run this in the repository root:
 #   docker build -f packaging/Dockerfile -t reeve .
 #   docker run --network=host --user root -v /etc/reeve:/etc/reeve:ro reeve
+# The agent needs a gossip key, or REEVE_PLAIN=1.
 # Only root can read the package's /etc/reeve. docs/containers.md shows how to join with a token instead.
 FROM debian:bookworm-slim
 

@@ -1,4 +1,5 @@
 # An HAProxy balancer whose backend follows the web replicas. Build the image `reeve` first; see docs/containers.md.
+# REEVE_PLAIN lets the agents gossip without a key, because only this project's containers share their network.
 services:
   lb:
     build: { context: ., args: { BASE: "haproxy:lts" } }
@@ -8,6 +9,7 @@ services:
       - ./haproxy.cfg:/mnt/haproxy.cfg:ro
       - ../../handlers-examples/scripts/haproxy.sh:/mnt/haproxy.sh:ro
     environment:
+      REEVE_PLAIN: "1"
       START: cp /mnt/haproxy.cfg /run/ && haproxy -D -f /run/haproxy.cfg -p /run/haproxy.pid
       HAPROXY_CONFIG: /run/haproxy.cfg
       HAPROXY_RELOAD: haproxy -D -f /run/haproxy.cfg -p /run/haproxy.pid -sf $$(cat /run/haproxy.pid)
@@ -15,5 +17,6 @@ services:
   web:
     build: { context: ., args: { BASE: "nginx:stable" } }
     environment:
+      REEVE_PLAIN: "1"
       START: nginx
     command: -retry-join=lb -retry-interval=2s -ephemeral -tag=role=web

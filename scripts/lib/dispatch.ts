@@ -44,7 +44,8 @@ export async function dispatch(
   if (needsBuild) await main(buildIfStale);
   if (process.exitCode) return;
   const path = join(ROOT, file);
-  Object.assign(process.env, env);
+  // The benchmarks start agents without a key, also in network namespaces.
+  Object.assign(process.env, { REEVE_PLAIN: '1' }, env);
   process.argv = [process.execPath, path, ...args, ...rest];
   await import(pathToFileURL(path).href);
 }

@@ -72,7 +72,7 @@ async function ours(words: readonly string[], folder: string): Promise<Start> {
   const writer = { line: (text: string) => lines.push(text) > 0, flush: () => Promise.resolve() };
   const code = runAgent(
     givenFlags(usual(OURS, words, folder)),
-    processHost({ env: { XDG_RUNTIME_DIR: folder }, out: writer, signals: () => signals }),
+    processHost({ env: { XDG_RUNTIME_DIR: folder, REEVE_PLAIN: '1' }, out: writer, signals: () => signals }),
   );
   let hasEnded = false;
   const ended = code.finally(() => {

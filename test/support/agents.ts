@@ -357,7 +357,9 @@ export function runProgram(command: readonly string[], options: CliOptions = {})
 
 /** Returns the test's environment without the variables that would direct a command to another agent. */
 function cleanEnv({ env: more, inheritsEnv = true }: ProgramOptions): NodeJS.ProcessEnv {
-  const env: NodeJS.ProcessEnv = inheritsEnv ? { ...process.env } : { PATH: process.env['PATH'] };
+  const env: NodeJS.ProcessEnv = inheritsEnv
+    ? { ...process.env }
+    : { PATH: process.env['PATH'], REEVE_PLAIN: '1' };
   for (const name of ['SERF_RPC_ADDR', 'SERF_RPC_AUTH', 'REEVE_RPC_ADDR', 'REEVE_RPC_AUTH']) delete env[name];
   return { ...env, ...more };
 }

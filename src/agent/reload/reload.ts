@@ -17,6 +17,8 @@ import type { ReloadOutcome } from './requests.ts';
 /** How long a reload waits for the disk to deliver the configuration, and again the templates. Signals wait for the reload. */
 const MAX_READ_MS = 10_000;
 
+const KEY_SOURCES = new Set<ConfigKey>(['encrypt_key', 'encrypt_key_file', 'keyring_file']);
+
 export interface ReloadPlan {
   readonly applied: readonly ConfigKey[];
   readonly needsRestart: readonly ConfigKey[];
@@ -83,6 +85,8 @@ function changedSecrets(started: AgentConfig, after: AgentConfig): readonly Conf
 export interface Candidate extends CheckedConfig {
   /** Called when the configuration has passed all checks. */
   readonly onAccepted?: () => void;
+  /** True if a restart would refuse the configuration's gossip key, so that the reload must not advise one for it. */
+  readonly locksOut?: boolean;
 }
 
 export interface ReloadOptions {
@@ -118,7 +122,8 @@ export async function reload({ agent, started, log, ui, load }: ReloadOptions): 
   for (const text of warnings) ui.heading(text);
   const { config } = checked;
   const plan = await planReload(startedValues(started, config), agent.config.values, config.values);
-  const needsRestart = [...new Set([...plan.needsRestart, ...changedSecrets(started, config)])];
+  const pending = new Set([...plan.needsRestart, ...changedSecrets(started, config)]);
+  const needsRestart = [...(checked.locksOut ? pending.difference(KEY_SOURCES) : pending)];
   let outcome: ReloadOutcome = {
     applied: plan.applied,
     needs_restart: needsRestart,

@@ -24,7 +24,15 @@ export function handoverOf(
   };
 }
 
-function seedsOf({ values }: AgentConfig): string[] {
+/** True if both configurations have join addresses, but none in common. */
+export function areNewSeeds(
+  next: Pick<AgentConfig, 'values'>,
+  started: Pick<AgentConfig, 'values'>,
+): boolean {
+  return seedsOf(started).length > 0 && areAllNew(seedsOf(next), seedsOf(started));
+}
+
+function seedsOf({ values }: Pick<AgentConfig, 'values'>): string[] {
   return [...values.start_join, ...values.retry_join];
 }
 

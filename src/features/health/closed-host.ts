@@ -11,7 +11,7 @@ type Sources = Pick<FeatureHost<HealthConfig>, 'cluster' | 'config' | 'plainRule
 
 const CLOSED: HealthProblem = { what: 'alone', severity: 'warning', text: CLOSED_PROBLEM, next: CLOSED_FIX };
 
-const FILE_MISSING: HealthProblem = {
+export const FILE_MISSING: HealthProblem = {
   what: 'settings',
   severity: 'warning',
   text: `this host gossips without a key, but ${PLAIN_FILE} is missing, so it may refuse its cluster after the next start`,

@@ -36,7 +36,7 @@ function run(ip: string, ...words: string[]) {
   const code = runAgent(
     givenFlags([...usual, ...words]),
     processHost({
-      env: { XDG_RUNTIME_DIR: directory },
+      env: { XDG_RUNTIME_DIR: directory, REEVE_PLAIN: '1' },
       out: keep(lines),
       err: keep(errors),
       now: () => new Date(2026, 10, 20, 20, 17, 46),

@@ -68,3 +68,39 @@ it('discards the old members when it restarts with a different key and join addr
   for (const agent of [next, mover])
     expect([...(await agent.members()).keys()].sort()).toEqual(['mover', 'next']);
 });
+
+it.each([
+  ['encrypt_key', 'agent.json', '{}'],
+  ['keyring_file', 'agent.json', '{}'],
+  ['encrypt_key_file', 'key', OTHER_KEY],
+  ['keyring_file', 'keyring', `["${OTHER_KEY}"]`],
+])('refuses a restart while %s is lost by an edit of %s', async (setting, file, content) => {
+  const peer = await start('peer', 6, KEY);
+  const folder = folderOfTest();
+  const write = (name: string, text: string) => writeFileSync(join(folder, name), text, { mode: 0o600 });
+  const sources = { encrypt_key: KEY, encrypt_key_file: `${folder}/key`, keyring_file: `${folder}/keyring` };
+  const restore = (): void => {
+    write('key', KEY);
+    write('keyring', `["${KEY}"]`);
+    write('agent.json', JSON.stringify({ [setting]: sources[setting] }));
+  };
+  restore();
+  const web = await startReeve({
+    name: 'web',
+    ip: '127.138.72.7',
+    args: [LAN, `-config-dir=${folder}`, `-join=${peer.ip}`],
+  });
+  write(file, content);
+  const warning = /lock this host out/;
+  await expect.poll(async () => (await web.cli(['health'])).stdout).toMatch(warning);
+  expect(await web.cli(['restart'])).toMatchObject({ code: 1, stderr: expect.stringMatching(warning) });
+  expect(await web.cli(['reload'])).toMatchObject({
+    stdout: expect.not.stringContaining('restart'),
+    stderr: expect.stringMatching(warning),
+  });
+  expect((await web.cli(['health'])).stdout).not.toContain('reeve restart');
+  restore();
+  expect(await web.cli(['restart'])).toMatchObject({ code: 0 });
+  expect((await web.members()).get('peer')?.status).toBe('alive');
+  await Promise.all([web.cli(['leave']), peer.cli(['leave'])]);
+});

@@ -89,6 +89,7 @@ describe.skipIf(NO_DEBIAN !== undefined)('the container image', () => {
     const unshare = ['--mount', '--pid', '--fork', '--net', '--kill-child', 'sh', '-ec', ENTER];
     const env = {
       PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
+      REEVE_PLAIN: '1',
       TREE: tree,
       IMAGE: image.join('\n'),
       CONTAINER: container,

@@ -8,7 +8,7 @@ import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/l
 
 /** Starts the agent of the second host. */
 const PEER = `dpkg -i /opt/reeve_*.deb
-systemd-run --quiet --unit=peer reeve run -rpc-socket=/run/peer.sock`;
+systemd-run --quiet --unit=peer --setenv=REEVE_PLAIN=1 reeve run -rpc-socket=/run/peer.sock`;
 const SEEN = 'reeve members -rpc-addr=unix:/run/peer.sock';
 
 describe.runIf(canRunLab('the Debian package on a clean system'))('the Debian package', () => {

@@ -80,7 +80,13 @@ describe.runIf(canRunLab(WHAT) && hasCommit(COMMITS['2.0.0'], WHAT))(WHAT, { tim
   it('warns after the file is deleted, and does not create it again', async () => {
     const { web1 } = lab.hosts;
     expect(web1.run('rm /etc/reeve/plain; reeve health').text).toContain('/etc/reeve/plain is missing');
+    expect(web1.run('reeve restart')).toEqual({ code: 1, text: expect.stringContaining('plain is missing') });
+    expect(aliveOn(web1)).toBe('lb web1 web2');
     web1.succeed('systemctl restart reeve');
+    expect(web1.run('reeve event deploy')).toEqual({
+      code: 1,
+      text: expect.stringContaining('Nothing was sent'),
+    });
     expect([hasFile(web1), aliveOn(web1)]).toEqual([false, 'web1']);
     web1.succeed('touch /etc/reeve/plain');
     for (const host of Object.values(lab.hosts))

@@ -149,3 +149,12 @@ it('shares the member list until a member changes', async () => {
   expect(cluster.members().map(({ tags }) => tags.get('role'))).toContain('db');
   await finish(changed);
 });
+
+it('sends no event on a closed host', async () => {
+  const options = { nodeName: 'closed', bind: { ip: '127.0.0.1', port: 0 }, isClosed: () => true };
+  const cluster = await NodeHandle.start(systemPlatform(), options);
+  onTestFinished(() => cluster.shutdown());
+  const before = cluster.userEventLog.nextTime;
+  await expect(cluster.pacedUserEvent('deploy', null)).rejects.toMatchObject({ code: 'ERR_CLOSED_HOST' });
+  expect(cluster.userEventLog.nextTime).toBe(before);
+});

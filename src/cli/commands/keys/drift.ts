@@ -1,15 +1,14 @@
 import { randomBytes } from 'node:crypto';
-import type { HealthProblem } from '../../../api/health.ts';
+import type { HealthProblem, HealthRecord } from '../../../api/health.ts';
 import type { KeyRequest } from '../../../base/requests.ts';
 import { within } from '../../../system/timers.ts';
 import type { AgentClient } from '../../command.ts';
 
 const MAX_HEALTH_MS = 3_000;
 
-/** Returns the agent's own problems, or none if the agent does not report them in time. */
-export async function ownProblems(client: AgentClient): Promise<readonly HealthProblem[]> {
-  const health = await within(MAX_HEALTH_MS, client.call('health')).catch(() => undefined);
-  return health?.problems ?? [];
+/** Returns undefined if the agent does not report its health in time. */
+export function ownHealth(client: AgentClient): Promise<HealthRecord | undefined> {
+  return within(MAX_HEALTH_MS, client.call('health')).catch(() => undefined);
 }
 
 export function isDrift({ what }: HealthProblem): boolean {
@@ -18,7 +17,7 @@ export function isDrift({ what }: HealthProblem): boolean {
 
 /** Returns the problem with the agent's own keyring file, if the agent reports a problem in time. */
 export async function driftOf(client: AgentClient): Promise<HealthProblem | undefined> {
-  return (await ownProblems(client)).find(isDrift);
+  return (await ownHealth(client))?.problems.find(isDrift);
 }
 
 /** Removing a key that no member has changes no keyring, but makes the members save their keys. */

@@ -131,6 +131,26 @@ describe("a cluster that gets the first host's address", () => {
   });
 });
 
+describe('a first host that has left', () => {
+  const KEYED = { encrypt_key: Buffer.alloc(32, 1).toString('base64') };
+  it.each([
+    ['a key', KEYED, {}],
+    ['no key', {}, {}],
+    ['a key, and several saved addresses', KEYED, { retry_join: ['10.0.0.1', '10.0.0.200'] }],
+  ])('stays out after a boot until it joins, with %s', async (_title, config, joinerConfig) => {
+    const { fleet, first, a, remove } = await cluster(config, joinerConfig);
+    await remove('leave');
+    const booted = await fleet.add(1, 'first', undefined, {}, first);
+    await fleet.pass(2 * MINUTE_MS);
+    a.crash(1_000);
+    await fleet.pass(2 * MINUTE_MS);
+    expect([a, booted].map(liveOn)).toEqual(['a,b', 'first']);
+    void booted.agent.running.join(['10.0.0.2'], false);
+    await fleet.pass(5_000);
+    expect(liveOn(a)).toBe('a,b,first');
+  });
+});
+
 describe('a reinstalled first host', () => {
   const rows = REMOVALS.flatMap((how) =>
     ['first', 'new'].flatMap((name) => [{}, STATELESS].map((config) => [how, name, config])),

@@ -57,6 +57,17 @@ describe('run', () => {
     expect(await run(['agent'])).toMatchObject({ code, stderr: '' });
   });
 
+  it.each([
+    ['agent join 10.0.0.1', 'join'],
+    ['run -node=a members', 'members'],
+  ])("starts no agent for '%s', and names the command", async (line, name) => {
+    expect(await run(line.split(' '))).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining(`begin with 'reeve ${name}'`),
+    });
+    expect(agent.runAgent).not.toHaveBeenCalled();
+  });
+
   it('names the flags that are ignored because of an argument before them', async () => {
     const { stderr } = await run(['run', '-node=a', 'oops', '-bind=127.0.0.1']);
     expect(stderr).toBe(

@@ -1,0 +1,35 @@
+// Without a key, any host that reaches a node can join its cluster. A node therefore listens beyond loopback only on request.
+
+import { ipBytes, ipText, isLoopbackIp } from '../base/address.ts';
+import { FixableError } from '../base/message.ts';
+import { PLAIN_FILE, PLAIN_VARIABLE } from '../base/plain-file.ts';
+import type { Environment } from '../system/programs/run-program.ts';
+import { hasPlainFile } from '../system/systemd/installed-unit.ts';
+
+const REMEDIES = {
+  agent: [
+    "To encrypt, give every member the key from 'reeve keygen' with -encrypt-key-file, or set REEVE_JOIN_TOKEN.",
+    `To allow a plain cluster without encryption, create ${PLAIN_FILE}, or start the agent with ${PLAIN_VARIABLE}=1.`,
+    'For a trial on this machine only, add -bind=127.0.0.1.',
+  ],
+  node: [
+    "To encrypt, pass the cluster's key in the option 'keys'.",
+    `To allow a plain cluster without encryption, pass 'plain: true', set ${PLAIN_VARIABLE}=1, or create ${PLAIN_FILE}.`,
+    'For a trial on this machine only, bind 127.0.0.1.',
+  ],
+} as const;
+
+/**
+ * For an agent, or a node of the library, that has no key.
+ *
+ * @throws CodedError `ERR_NO_GOSSIP_KEY` unless it binds a loopback address, or the operator allows a plain cluster
+ */
+export function requirePlainConsent(kind: keyof typeof REMEDIES, bindIp: string, env: Environment): void {
+  const bytes = ipBytes(bindIp);
+  const ip = (bytes && ipText(bytes)) ?? bindIp;
+  if (isLoopbackIp(ip) || env[PLAIN_VARIABLE] === '1' || hasPlainFile()) return;
+  throw new FixableError('ERR_NO_GOSSIP_KEY', [
+    `The ${kind} does not start, because it has no gossip key and would listen on ${ip}. Any host that reaches it could join its cluster and send it events.`,
+    ...REMEDIES[kind],
+  ]);
+}
