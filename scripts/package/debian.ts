@@ -70,6 +70,8 @@ export async function writeDebianPackage(
   );
   const drain = readFileSync(join(ROOT, 'packaging/reeve-drain.service'), 'utf8');
   add('lib/systemd/system/reeve-drain.service', drain.replace('exec reeve ', 'exec /usr/bin/reeve '));
+  const generator = readFileSync(join(ROOT, 'packaging/reeve-drain-generator'));
+  add('lib/systemd/system-generators/reeve-drain-generator', generator, 0o755);
   // Restrict access to the configuration file, because it may contain encryption keys.
   add('etc/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')), 0o600);
   add('etc/needrestart/conf.d/reeve.conf', readFileSync(join(ROOT, 'packaging/needrestart.conf')));

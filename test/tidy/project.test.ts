@@ -70,11 +70,13 @@ describe.each(['bench', 'sim'])('npm run %s', (script) => {
 });
 
 describe('the drain at shutdown', () => {
-  it.each(['gunicorn.service', 'puma.service'])('precedes the stop of %s, as the manual says', (unit) => {
-    const lines = textOf('packaging/reeve-drain.service').match(/(?<=^After=).*/gm);
-    expect(lines?.flatMap((line) => line.split(' '))).toContain(unit);
-    expect(textOf('docs/health.md')).toContain(unit);
-  });
+  it.each(['gunicorn.service', 'puma.service'])(
+    'precedes the stop of %s, also without the generator',
+    (unit) => {
+      const lines = textOf('packaging/reeve-drain.service').match(/(?<=^After=).*/gm);
+      expect(lines?.flatMap((line) => line.split(' '))).toContain(unit);
+    },
+  );
 });
 
 describe('the alert rules', () => {

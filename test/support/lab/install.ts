@@ -19,6 +19,7 @@ export function installBuild(host: Host): void {
   for (const unit of ['reeve.service', 'reeve-backoff.service', 'reeve-drain.service']) {
     host.copy(join(ROOT, 'packaging', unit), '/etc/systemd/system');
   }
+  host.copy(join(ROOT, 'packaging/reeve-drain-generator'), '/etc/systemd/system-generators');
   host.copy(join(ROOT, 'packaging/needrestart.conf'), '/etc/needrestart/conf.d');
   host.succeed(`install -D -t /usr/share/reeve/handlers ${NPM_PACKAGE}/handlers-examples/scripts/*.sh`);
   host.succeed(
