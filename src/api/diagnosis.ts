@@ -17,7 +17,9 @@ export interface ServiceCount {
 export interface ClusterFacts {
   readonly members: readonly Pick<MemberInfo, 'name' | 'status' | 'tags' | 'expectedBack'>[];
   /** The services in the catalog. */
-  readonly services: readonly ServiceCount[];
+  readonly services: readonly (ServiceCount & {
+    readonly instances?: readonly { readonly node: string }[];
+  })[];
   /** The problems that the members report. */
   readonly problems: readonly ClusterProblem[];
   readonly absent?: readonly AbsentMember[] | undefined;
@@ -35,7 +37,9 @@ export interface Diagnosis {
   readonly stopped: readonly string[];
   /** Includes the instances of absent members. */
   readonly services: readonly ServiceCount[];
-  /** The reported problems, without those that a host has only because a running deploy is updating it. */
+  /** The members' problems, without those of a normal catch-up. */
+  readonly reported: readonly ClusterProblem[];
+  /** `reported`, without the problems that a host has only because a running deploy is updating it. */
   readonly unplanned: readonly ClusterProblem[];
   readonly releases: readonly ReleaseFinding[];
 }
@@ -43,17 +47,30 @@ export interface Diagnosis {
 /** The kinds of problem that a host reports while a job drains it and restarts its application. */
 const DRAIN_KINDS = ['maint', 'check', 'service'];
 
+const CATCH_UP_KINDS = [...DRAIN_KINDS, 'job'];
+
+const catchingUpIn = (releases: readonly ReleaseRecord[]): ReadonlySet<string> =>
+  new Set(releases.flatMap(({ catchingUp = [] }) => catchingUp));
+
 const namesOf = (list: readonly { readonly name: string }[]): string[] => list.map(({ name }) => name);
 
 export function diagnose(facts: ClusterFacts): Diagnosis {
-  const { members, problems, absent = [], releases = [] } = facts;
+  const { absent = [], releases = [] } = facts;
+  const catchingUp = catchingUpIn(releases);
+  const members = facts.members.filter(({ name }) => !catchingUp.has(name));
+  const problems = withoutHosts(facts.problems, catchingUp, CATCH_UP_KINDS);
+  const coming = (service: string): number =>
+    facts.services.find(({ name }) => name === service)?.instances?.filter(({ node }) => catchingUp.has(node))
+      .length ?? 0;
+  const isDegraded = ({ name, healthy, total }: ServiceCount): boolean =>
+    healthy > 0 && healthy < total && healthy + coming(name) < total;
   const stopped = namesOf(members.filter(isStopped));
   const services = withAbsent(facts.services, absent, new Set(stopped));
   const failed = members.filter(({ status, expectedBack }) => status === 'failed' && expectedBack !== false);
   return {
     affected: {
       down: namesOf(services.filter(({ healthy }) => healthy === 0)),
-      degraded: namesOf(services.filter(({ healthy, total }) => healthy > 0 && healthy < total)),
+      degraded: namesOf(services.filter(isDegraded)),
       failed: namesOf(failed),
       failing: namesOf(members.filter((member) => outOfService(member) === 'failing')),
       maintenance: namesOf(members.filter((member) => outOfService(member) === 'maintenance')),
@@ -61,6 +78,7 @@ export function diagnose(facts: ClusterFacts): Diagnosis {
     },
     stopped,
     services,
+    reported: problems,
     unplanned: withoutRunningDrains(problems, releases),
     releases: releases.map(releaseFinding),
   };
@@ -92,9 +110,17 @@ export function withoutRunningDrains(
   const updating = new Set(
     releases.flatMap(({ verdict, hosts }) => (verdict === 'deploying' && hosts['updating']) || []),
   );
+  return withoutHosts(problems, updating, DRAIN_KINDS);
+}
+
+function withoutHosts(
+  problems: readonly ClusterProblem[],
+  hosts: ReadonlySet<string>,
+  kinds: readonly string[],
+): readonly ClusterProblem[] {
   return problems.flatMap((problem) => {
-    if (problem.members === undefined || !DRAIN_KINDS.includes(problem.what)) return problem;
-    const members = problem.members.filter((name) => !updating.has(name));
+    if (problem.members === undefined || !kinds.includes(problem.what)) return problem;
+    const members = problem.members.filter((name) => !hosts.has(name));
     return members.length === 0 ? [] : { ...problem, members };
   });
 }

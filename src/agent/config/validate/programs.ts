@@ -27,7 +27,7 @@ export function configuredPrograms(config: AgentConfig): readonly ConfiguredProg
         command ? [{ ...command, what: `duty '${rule.name}'` }] : [],
       ),
     ),
-    ...jobs.map((job) => ({ ...job, what: `job '${job.name}'`, hasOwnUnit: !job.sandbox })),
+    ...jobs.map(jobProgram),
     ...renderers.flatMap(({ name, commands }) =>
       Object.values(commands).map((command) => ({ what: `renderer '${name}'`, command: command ?? [] })),
     ),
@@ -37,4 +37,8 @@ export function configuredPrograms(config: AgentConfig): readonly ConfiguredProg
         .map((entry) => ({ what, command: ['sh', '-c', entry.slice('exec:'.length)] })),
     ),
   ];
+}
+
+export function jobProgram(job: AgentConfig['jobs'][number]): ConfiguredProgram {
+  return { ...job, what: `job '${job.name}'`, hasOwnUnit: !job.sandbox };
 }

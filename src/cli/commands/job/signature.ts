@@ -4,7 +4,9 @@ import {
   type JobCandidate,
   type JobPlan,
   type JobRequest,
+  type KeyProbe,
   MAX_SIGNATURE_LIFETIME_MS,
+  probeRequest,
 } from '../../../api/jobs.ts';
 import { formatDuration } from '../../../base/duration.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -63,6 +65,13 @@ export async function signIfNeeded(
       error,
     );
   });
+}
+
+/** Signs with -key for a dry run, and returns a `KEY_PROBE` as JSON. */
+export async function keyProbe(job: string, flags: SigningFlags, context: CommandContext): Promise<string> {
+  const expires = new Date(Date.now() + validityOf(flags)).toISOString();
+  const signature = await sign(probeRequest(job, expires), flags, context);
+  return JSON.stringify({ expires, signature } satisfies KeyProbe);
 }
 
 async function sign(request: JobRequest, { key }: SigningFlags, { env }: CommandContext): Promise<string> {

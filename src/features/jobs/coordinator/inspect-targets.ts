@@ -1,4 +1,4 @@
-import type { JobCandidate, Selector } from '../../../api/jobs.ts';
+import type { JobCandidate, KeyProbe, Selector } from '../../../api/jobs.ts';
 import { CodedError } from '../../../base/errors.ts';
 import { listed } from '../../../base/format.ts';
 import { askBriefly, askEach, type Send } from '../../../system/platform/ask.ts';
@@ -6,6 +6,8 @@ import type { Clock } from '../../../system/platform/clock.ts';
 import type { PLAN_MESSAGES, PlanReply } from '../core/plan-messages.ts';
 import { UNDECLARED_REBOOT } from '../reboot-command.ts';
 import { UNSIGNED_JOB_REFUSAL } from '../signing/unsigned.ts';
+
+const MAX_PROBLEM_CHARS = 500;
 
 export interface PlanParts {
   readonly clock: Clock;
@@ -25,9 +27,10 @@ export async function inspectTargets(
   parts: PlanParts,
   job: string,
   targets: readonly JobCandidate[],
+  probe?: KeyProbe,
 ): Promise<InspectedTargets> {
   const names = targets.flatMap(({ node, obstacle }) => (obstacle === undefined ? [node] : []));
-  const replies = await askBriefly(parts, names, 'drain-inspect', { job });
+  const replies = await askBriefly(parts, names, 'drain-inspect', { job, ...(probe && { probe }) });
   const unchecked = names.filter((name) => replies.get(name)?.lacksChecks).sort();
   const rebooting = names.filter((name) => replies.get(name)?.hasUndeclaredReboot).sort();
   const immediate = rebooting.filter((name) => replies.get(name)?.rebootsAtOnce);
@@ -48,8 +51,8 @@ export async function inspectTargets(
 }
 
 function withRefusal(target: JobCandidate, reply: PlanReply<'drain-inspect'> | undefined): JobCandidate {
-  if (reply?.lacksSigners !== true) return target;
-  return { ...target, obstacle: { state: 'refused', reason: UNSIGNED_JOB_REFUSAL } };
+  if (reply?.lacksSigners) return { ...target, obstacle: { state: 'refused', reason: UNSIGNED_JOB_REFUSAL } };
+  return reply?.problem ? { ...target, problem: reply.problem.slice(0, MAX_PROBLEM_CHARS) } : target;
 }
 
 /** Asks each member which of its services have a check that the job does not list. Omits members that do not answer. */

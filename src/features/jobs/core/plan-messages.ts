@@ -1,4 +1,4 @@
-import { SELECTOR } from '../../../api/jobs.ts';
+import { KEY_PROBE, SELECTOR } from '../../../api/jobs.ts';
 import * as s from '../../../api/schema.ts';
 
 /** What a coordinator asks the targets while it plans a run (docs/protocol/jobs.md 9). */
@@ -10,8 +10,10 @@ export const PLAN_MESSAGES = {
   'drain-unlisted': { request: s.object({ job: s.text }), reply: s.object({ services: s.texts }) },
   /** A coordinator asks a target for the problems of a job that the plan warns about. */
   'drain-inspect': {
-    request: s.object({ job: s.text }),
+    request: s.object({ job: s.text, probe: s.optional(KEY_PROBE) }),
     reply: s.object({
+      /** Why the target cannot run the job, or does not accept the probe's key. */
+      problem: s.optional(s.text),
       lacksChecks: s.flag,
       hasUndeclaredReboot: s.flag,
       rebootsAtOnce: s.flag,

@@ -1,9 +1,9 @@
 import { isAbsolute } from 'node:path';
-import { messageOf } from '../../../base/errors.ts';
+import { tryOr } from '../../../base/try-or.ts';
 import type { JobSpec } from '../config.ts';
 import { hasUndeclaredReboot, UNDECLARED_REBOOT } from '../reboot-command.ts';
 import { restrictionOf } from '../signing/allowed-signers.ts';
-import { readSignersFile } from '../signing/signers-file.ts';
+import { readSignersFile, signersFileProblem } from '../signing/signers-file.ts';
 
 /** Only this many ignored lines of one signers file are reported. */
 const MAX_REPORTED_LINES = 10;
@@ -17,23 +17,24 @@ export function jobWarnings(job: JobSpec, now: Date): string[] {
 }
 
 function signersProblems(path: string, now: Date): string[] {
-  const consequence = 'Every request for the job is refused';
   if (!isAbsolute(path)) {
     return [`the signers file '${path}' is relative to the agent's working directory; use an absolute path`];
   }
-  try {
-    const { signers, invalid } = readSignersFile(path);
-    const restricted = signers.flatMap((signer) => {
-      const problem = restrictionOf(signer, now);
-      return problem === undefined ? [] : [{ line: signer.line, problem }];
-    });
-    const problems = [...invalid, ...restricted]
-      .sort((a, b) => a.line - b.line)
-      .slice(0, MAX_REPORTED_LINES)
-      .map(({ line, problem }) => `${path}:${line} allows no signer: ${problem}`);
-    if (restricted.length < signers.length) return problems;
-    return [...problems, `the signers file '${path}' has no usable Ed25519 key. ${consequence}`];
-  } catch (error) {
-    return [`${messageOf(error)}. ${consequence}`];
-  }
+  const problem = signersFileProblem(path, now);
+  return [
+    ...tryOr(() => ignoredLines(path, now), []),
+    ...(problem === undefined ? [] : [`${problem}. Every request for the job is refused`]),
+  ];
+}
+
+function ignoredLines(path: string, now: Date): string[] {
+  const { signers, invalid } = readSignersFile(path);
+  const restricted = signers.flatMap((signer) => {
+    const problem = restrictionOf(signer, now);
+    return problem === undefined ? [] : [{ line: signer.line, problem }];
+  });
+  return [...invalid, ...restricted]
+    .sort((a, b) => a.line - b.line)
+    .slice(0, MAX_REPORTED_LINES)
+    .map(({ line, problem }) => `${path}:${line} allows no signer: ${problem}`);
 }

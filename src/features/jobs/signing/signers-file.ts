@@ -4,7 +4,7 @@ import { systemText } from '../../../system/errors.ts';
 import { readFile } from '../../../system/files/files.ts';
 import { writableByOthers } from '../../../system/files/safe-path.ts';
 import { verbatimText } from '../../../system/files/utf8.ts';
-import { type AllowedSigners, parseAllowedSigners } from './allowed-signers.ts';
+import { type AllowedSigners, parseAllowedSigners, restrictionOf } from './allowed-signers.ts';
 
 const MAX_SIGNERS_FILE_BYTES = 1 << 20;
 
@@ -26,5 +26,15 @@ export function readSignersFile(path: string): AllowedSigners {
     throw new CodedError('ERR_SIGNERS_FILE', `cannot use the signers file '${path}': ${reason}`, {
       cause: error,
     });
+  }
+}
+
+/** Returns the reason why the file allows no signer at all. */
+export function signersFileProblem(path: string, now: Date): string | undefined {
+  try {
+    const isUsable = readSignersFile(path).signers.some((signer) => restrictionOf(signer, now) === undefined);
+    return isUsable ? undefined : `the signers file '${path}' has no usable Ed25519 key`;
+  } catch (error) {
+    return messageOf(error);
   }
 }

@@ -1,14 +1,20 @@
 import type { CheckState } from '../../../feature-api/drain.ts';
 import type { FeatureHost } from '../../../feature-api/feature-host.ts';
+import { within } from '../../../system/platform/clock.ts';
 import type { JobSpec } from '../config.ts';
 import { PLAN_MESSAGES, type PlanReply } from '../core/plan-messages.ts';
 import { hasUndeclaredReboot, rebootsAtOnce } from '../reboot-command.ts';
 import { type GossipKeyConfig, lacksSigners } from '../signing/unsigned.ts';
+import type { Readiness } from './readiness.ts';
+
+/** A hung network share must not cost the rest of the reply. */
+const MAX_CHECK_MS = 1_000;
 
 /** Answers the questions of a coordinator that plans a run. */
 export function servePlanRequests(
-  { topics, config }: FeatureHost<GossipKeyConfig & { readonly jobs: readonly JobSpec[] }>,
+  { topics, config, clock }: FeatureHost<GossipKeyConfig & { readonly jobs: readonly JobSpec[] }>,
   checks: { checkStates(): readonly CheckState[] },
+  readiness: Pick<Readiness, 'problemOf'>,
 ): void {
   const requests = topics.requests(PLAN_MESSAGES, 'ERR_JOB_MESSAGE');
   const started = config();
@@ -16,9 +22,11 @@ export function servePlanRequests(
   requests.serve('drain-unlisted', (_from, { job }) =>
     unlistedReply(checks.checkStates(), specOf(job)?.checks),
   );
-  requests.serve('drain-inspect', (_from, { job }) =>
-    inspectReply(checks.checkStates(), specOf(job), started),
-  );
+  requests.serve('drain-inspect', async (_from, { job, probe }) => {
+    const spec = specOf(job);
+    const problem = spec && (await within(clock, MAX_CHECK_MS, readiness.problemOf(spec, probe)));
+    return { ...inspectReply(checks.checkStates(), spec, started), ...(problem && { problem }) };
+  });
 }
 
 /** @param listed the checks that the job lists */

@@ -40,6 +40,7 @@ const PID_REPORT = {
   consequence: 'after a crash, the agent would not notice that the job is still running',
 };
 
+type StartProblem = (spec: JobSpec) => Promise<string | undefined>;
 type ScriptsHost = Pick<FeatureHost<unknown>, 'cluster' | 'env' | 'log' | 'stores'>;
 
 /** Runs the script of a job in a transient unit or as a child of the agent, and records the run in the run history. */
@@ -50,9 +51,11 @@ export class JobScripts implements JobSystem {
   readonly #pool: ChannelPool;
   readonly #units: JobUnits;
   readonly #isService: boolean;
+  readonly #startProblem: StartProblem | undefined;
   #isShuttingDown = false;
 
-  constructor(host: ScriptsHost, history: RunHistory) {
+  constructor(host: ScriptsHost, history: RunHistory, startProblem?: StartProblem) {
+    this.#startProblem = startProblem;
     this.#host = host;
     this.#history = history;
     this.#units = new JobUnits(host.stores.files.pathOf(UNITS_DIRECTORY));
@@ -70,6 +73,13 @@ export class JobScripts implements JobSystem {
   prepare(): void {
     // `start` tries again, and reports the error.
     this.#pool.prepare().catch(() => undefined);
+  }
+
+  async problemOf(spec: JobSpec, now: Date): Promise<string | undefined> {
+    const problem = await this.#startProblem?.(spec);
+    if (problem !== undefined || spec.signers === undefined) return problem;
+    const { signersFileProblem } = await import('../signing/signers-file.ts');
+    return signersFileProblem(spec.signers, now);
   }
 
   readonly verify: JobSystem['verify'] = async (...request) =>

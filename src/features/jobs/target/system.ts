@@ -21,6 +21,8 @@ export interface JobSystem extends Pick<TargetScripts, 'orphanOf' | 'discard'> {
     signersPath: string,
     now: Date,
   ): Promise<SignatureVerdict>;
+  /** Resolves to the reason why no run of the job can succeed now, such as a script that is not executable. */
+  problemOf?(spec: JobSpec, now: Date): Promise<string | undefined>;
   /** Prepares for the next script, so that the script starts sooner. */
   prepare(): void;
   /** Shortens the grace period of `RunningScript.stop`, because the agent is stopping. */

@@ -49,7 +49,8 @@ export function verdictOf(
 ): Verdict {
   const findings = hosts.flatMap((host) => findingOf(host, answerOf(host.name), wanted) ?? []);
   const isReleaseFailing = isFailing(findings);
-  return { findings, isReleaseFailing, repairs: repairsOf(findings, isReleaseFailing, wanted) };
+  const settled = findings.filter(({ report }) => !report?.isCatchingUp);
+  return { findings, isReleaseFailing, repairs: repairsOf(settled, isReleaseFailing, wanted) };
 }
 
 function findingOf(host: JobHost, answer: Answer, wanted: Wanted | undefined): Finding | undefined {

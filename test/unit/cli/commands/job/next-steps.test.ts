@@ -51,8 +51,9 @@ it('offers to check a relapsed host again, and a rollback whose arguments surviv
   const targets = [{ node: 'web1', state: 'failed', relapsed: true }];
   const status = { id: '1', state: 'failed', targets, plan, rollback: ['-v', '1'] };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual([
-    'Check again and continue: reeve job resume 1',
-    'Roll back:                reeve job run -- deploy -v 1',
+    'Roll back: reeve job run -- deploy -v 1',
+    'Other options:',
+    '  Check again and continue: reeve job resume 1',
   ]);
 });
 
@@ -68,11 +69,32 @@ it.each([
 });
 
 it.each([
-  [false, 'Retry the failed targets: reeve job resume -retry-failed 1'],
+  [false, 'Roll back: reeve job run deploy v1'],
   [true, 'Deploy again: reeve job run deploy v2'],
 ])('offers a new run instead of a retry if the failed host catches up: %s', (isCurrent, step) => {
   const plan = { request: { job: 'deploy', args: ['v2'], targets: ['web1'] }, rollout: {}, catchUp: {} };
   const targets = [{ node: 'web1', state: 'failed', drained: true }];
   const status = { id: '1', state: 'failed', targets, plan, isCurrent, rollback: ['v1'] };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })[0].replace(/ +/g, ' ')).toBe(step);
+});
+
+it.each([
+  ['has left a host broken', { drained: true }, ['v1'], 'Roll back: reeve job run deploy v1'],
+  ['could not drain a host', {}, ['v1'], 'Retry the failed targets: reeve job resume -retry-failed 1'],
+  [
+    'has no earlier release',
+    { drained: true, outputBytes: 9 },
+    undefined,
+    'Show the output: reeve job logs 1 web1',
+  ],
+])('recommends one command first for a deploy that %s', (_title, target, rollback, first) => {
+  const plan = { request: { job: 'deploy', args: ['v2'], targets: ['web1'] }, rollout: {}, catchUp: {} };
+  const status = {
+    id: '1',
+    state: 'failed',
+    targets: [{ node: 'web1', state: 'failed', ...target }],
+    plan,
+    rollback,
+  };
+  expect(nextSteps(status, 'reeve', { 'rpc-addr': '' }).slice(0, 2)).toEqual([first, 'Other options:']);
 });

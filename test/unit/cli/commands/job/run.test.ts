@@ -280,11 +280,12 @@ describe('following a run', () => {
       '  failed       web1: exit code 3; still in maintenance',
       '  not started  web2: web1 failed',
       '',
-      `Show the output:          reeve job logs ${ID} web1 -rpc-addr=lb:1`,
-      `Retry the failed targets: reeve job resume -retry-failed ${ID} -rpc-addr=lb:1`,
-      `Skip the failed targets:  reeve job resume -max-failures=1 ${ID} -rpc-addr=lb:1`,
-      'Roll back:                reeve job run -rpc-addr=lb:1 -node=web1 deploy PREVIOUS_ARGUMENTS',
-      'End the maintenance:      reeve maint off   # run this on web1',
+      `Show the output: reeve job logs ${ID} web1 -rpc-addr=lb:1`,
+      'Other options:',
+      `  Retry the failed targets: reeve job resume -retry-failed ${ID} -rpc-addr=lb:1`,
+      `  Skip the failed targets:  reeve job resume -max-failures=1 ${ID} -rpc-addr=lb:1`,
+      '  Roll back:                reeve job run -rpc-addr=lb:1 -node=web1 deploy PREVIOUS_ARGUMENTS',
+      '  End the maintenance:      reeve maint off   # run this on web1',
       '',
     ]);
     expect(code).toBe(1);
@@ -421,3 +422,38 @@ it.each([['run', 'deploy'], ['list'], ['status', ID], ['logs', ID], ['resume', I
     expect(code).toBe(1);
   },
 );
+
+describe('a target that cannot run the job', () => {
+  function agentWith(drain: boolean): FakeAgent {
+    const agent = new FakeAgent();
+    const flags = { drain, reboot: false, signed: false };
+    agent.candidates = [
+      { node: 'web1', ...flags },
+      { node: 'web2', ...flags, problem: "'/x.sh' is not executable" },
+    ];
+    return agent;
+  }
+  const WARNING = "web2 cannot run the job: '/x.sh' is not executable";
+
+  it('keeps a rolling run from starting', async () => {
+    const { code, stderr, agent } = await job(['run', 'deploy'], agentWith(true));
+    expect([code, agent.requests('job-start')]).toEqual([1, []]);
+    expect(stderr).toContain(WARNING);
+    expect(stderr).toContain('-max-failures=1');
+  });
+
+  it.each([
+    [true, ['-max-failures=1']],
+    [false, []],
+  ])('is only named if the run may fail there (drain: %s, %j)', async (drain, flags) => {
+    const { stderr, agent } = await job(['run', ...flags, 'deploy'], agentWith(drain));
+    expect(stderr).toContain(WARNING);
+    expect(agent.requests('job-start')).toHaveLength(1);
+  });
+
+  it('fails a dry run, whose signature is valid for no target', async () => {
+    const { code, stdout, agent } = await job(['run', '-dry-run', '-key=k', 'deploy'], agentWith(false));
+    expect([code, stdout]).toEqual([1, expect.stringMatching(/web2 +cannot run the job/)]);
+    expect(JSON.parse(agent.requests('job-targets')[0]['probe']).signature).toMatch(/^k .*"targets":\[\]/);
+  });
+});

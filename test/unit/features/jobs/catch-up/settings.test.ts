@@ -1,5 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { saveCurrentRun } from '../../../../../src/features/jobs/catch-up/settings.ts';
+import { JOBS_TAG } from '../../../../../src/api/jobs.ts';
+import { forgetCurrentRun, saveCurrentRun } from '../../../../../src/features/jobs/catch-up/settings.ts';
+import { encodeJobsTag } from '../../../../../src/features/jobs/core/tag.ts';
 import { idOf, planOf } from '../core/catch-up/plans.ts';
 
 const OLD_KEY = `jobs/deploy/${idOf(2)}`;
@@ -28,4 +30,28 @@ it('fails a run that cannot be saved, and keeps the previous run', async () => {
 
 it('fails a run if a later one is already the current run', async () => {
   expect(await save(1, async () => ({}))).toEqual({ failure: expect.stringContaining(idOf(2)), deleted: [] });
+});
+
+it.each([
+  ['has covered all hosts', 'succeeded', ['web1', 'web2'], false, [OLD_KEY]],
+  ['has failed', 'failed', ['web1', 'web2'], false, []],
+  ['has omitted a host', 'succeeded', ['web1'], false, []],
+  ['has reached a host that has catch_up by now', 'succeeded', ['web1', 'web2'], true, []],
+])('a run without catch_up that %s deletes: %s', (_title, state, targets, catchUp, deleted) => {
+  const remove = vi.fn();
+  const settings = {
+    values: new Map([[OLD_KEY, '{"order":2,"args":["v2"]}']]),
+    operations: { 'setting-delete': remove },
+  };
+  const host = (name: string, catchUp: boolean) => {
+    const job = { name: 'deploy', drain: true, reboot: false, signed: false, catchUp };
+    return { name, tags: new Map([[JOBS_TAG, encodeJobsTag([job])]]) };
+  };
+  const members = [{ name: 'lb', tags: new Map() }, host('web1', false), host('web2', catchUp)];
+  forgetCurrentRun(
+    settings,
+    { state, job: 'deploy', plan: { request: { targets } }, by: 'anna' },
+    () => members,
+  );
+  expect(remove.mock.calls.map(([{ key }]) => key)).toEqual(deleted);
 });
