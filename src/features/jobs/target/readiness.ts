@@ -1,14 +1,16 @@
 import type { HealthProblem } from '../../../api/health.ts';
 import { type KeyProbe, probeRequest } from '../../../api/jobs.ts';
+import type { Feature } from '../../../feature-api/feature.ts';
 import { type Clock, dateOf } from '../../../system/platform/clock.ts';
 import { throttled } from '../../../system/platform/throttle.ts';
 import type { JobSpec } from '../config.ts';
 import type { JobSystem } from './system.ts';
 
 /** Finds the jobs that this host declares but cannot run, for `health` and for the plan of a run. */
-export class Readiness {
+export class Readiness implements Feature {
+  readonly operations = {};
   /** Concurrent `health` requests share one check. */
-  readonly refresh: () => Promise<void>;
+  readonly refreshProblems: () => Promise<void>;
   readonly #clock: Clock;
   readonly #system: Pick<JobSystem, 'problemOf' | 'verify'>;
   #problems: readonly HealthProblem[] = [];
@@ -16,7 +18,7 @@ export class Readiness {
   constructor(clock: Clock, system: Pick<JobSystem, 'problemOf' | 'verify'>, jobs: () => readonly JobSpec[]) {
     this.#clock = clock;
     this.#system = system;
-    this.refresh = throttled(clock, 0, async () => {
+    this.refreshProblems = throttled(clock, 0, async () => {
       const found = await Promise.all(
         jobs().map(async (job) => healthProblems(job, await this.problemOf(job))),
       );
@@ -24,8 +26,7 @@ export class Readiness {
     });
   }
 
-  /** The result of the last `refresh`. */
-  get problems(): readonly HealthProblem[] {
+  problems(): readonly HealthProblem[] {
     return this.#problems;
   }
 

@@ -186,7 +186,7 @@ it('accepts each field for exactly its kinds of handler', () => {
     classic: ['concurrency', 'rerun_interrupted', 'share_output'],
     persistent: ['acknowledge', 'in_flight'],
     state: ['guards', 'resync', 'settings', 'splay', 'wait'],
-    'classic,persistent': ['catch_up', 'events', 'ignore_missed', 'queue', 'skip_stale'],
+    'classic,persistent': ['balancer', 'catch_up', 'events', 'ignore_missed', 'queue', 'skip_stale'],
     'classic,persistent,state':
       'command directory environment kind members retry run stop_grace timeout user'.split(' '),
   });

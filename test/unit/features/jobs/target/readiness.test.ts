@@ -7,11 +7,11 @@ const JOB = { name: 'deploy', signers: '/signers' };
 it('warns until the job can run again', async () => {
   let problem = "'/x.sh' is not executable";
   const readiness = new Readiness(SYSTEM_CLOCK, { problemOf: async () => problem }, () => [JOB]);
-  await readiness.refresh();
-  expect(readiness.problems).toMatchObject([{ text: `this host cannot run job 'deploy': ${problem}` }]);
+  await readiness.refreshProblems();
+  expect(readiness.problems()).toMatchObject([{ text: `this host cannot run job 'deploy': ${problem}` }]);
   problem = undefined;
-  await readiness.refresh();
-  expect(readiness.problems).toEqual([]);
+  await readiness.refreshProblems();
+  expect(readiness.problems()).toEqual([]);
 });
 
 it("checks a dry run's key only for a job with signers", async () => {
