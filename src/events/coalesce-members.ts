@@ -54,9 +54,7 @@ export class BufferedMembers {
       left = left.filter((history) => {
         const transition = history[round];
         if (transition === undefined) return false;
-        const group = groups.get(transition.type);
-        if (group === undefined) groups.set(transition.type, [transition.member]);
-        else group.push(transition.member);
+        groups.getOrInsert(transition.type, []).push(transition.member);
         return true;
       });
       for (const [type, members] of groups) events.push({ type, members: members.sort(byName) });

@@ -50,9 +50,7 @@ export function savedHosts(entries: readonly ViewEntry[]): readonly SavedHost[] 
   for (const entry of entries) {
     const { instance, isNameOnly } = entry;
     if (instance !== undefined) {
-      const host = providers.get(instance.node) ?? hostOf(entry);
-      providers.set(instance.node, host);
-      host.instances.push(instance);
+      providers.getOrInsertComputed(instance.node, () => hostOf(entry)).instances.push(instance);
     } else if (isNameOnly !== true) members.push(savedMember(entry));
   }
   return [...members, ...providers.values()];

@@ -1,6 +1,6 @@
 // Validates a rendered file by running the program that normally reads the file.
 
-import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, isAbsolute, join } from 'node:path';
 import { runCommand } from '../features/render/file/command.ts';
@@ -47,24 +47,21 @@ export async function checkFile(
 ): Promise<string | undefined> {
   const { checker, folder } = recipe;
   if (checker === undefined) return undefined;
-  const work = mkdtempSync(join(tmpdir(), 'reeve-recipe-'));
-  try {
-    const argv = { staged: join(work, checker.name ?? name), wrap: join(work, 'wrap.conf'), work, folder };
-    const fill = (text: string): string =>
-      Object.entries(argv).reduce((done, [word, value]) => done.replaceAll(`{${word}}`, value), text);
-    writeFileSync(argv.staged, bytes);
-    if (checker.wrap !== undefined) {
-      writeFileSync(argv.wrap, fill(recipeText(recipe, checker.wrap)));
-    }
-    const record = await runCommand({
-      step: 'check',
-      argv: checker.argv.map(fill),
-      env: { PATH: daemonPath(path), HOME: work, LC_ALL: 'C.UTF-8' },
-      timeoutMs: CHECK_TIMEOUT_MS,
-    });
-    if (record.ok) return undefined;
-    return `${checker.argv[0]}: ${record.outcome}\n${`${record.stdout}${record.stderr}`.trim()}`;
-  } finally {
-    rmSync(work, { recursive: true, force: true });
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'reeve-recipe-'));
+  const work = temporary.path;
+  const argv = { staged: join(work, checker.name ?? name), wrap: join(work, 'wrap.conf'), work, folder };
+  const fill = (text: string): string =>
+    Object.entries(argv).reduce((done, [word, value]) => done.replaceAll(`{${word}}`, value), text);
+  writeFileSync(argv.staged, bytes);
+  if (checker.wrap !== undefined) {
+    writeFileSync(argv.wrap, fill(recipeText(recipe, checker.wrap)));
   }
+  const record = await runCommand({
+    step: 'check',
+    argv: checker.argv.map(fill),
+    env: { PATH: daemonPath(path), HOME: work, LC_ALL: 'C.UTF-8' },
+    timeoutMs: CHECK_TIMEOUT_MS,
+  });
+  if (record.ok) return undefined;
+  return `${checker.argv[0]}: ${record.outcome}\n${`${record.stdout}${record.stderr}`.trim()}`;
 }

@@ -21,7 +21,7 @@ import type { ManagedBlock, RendererSpec } from '../features/render/spec.ts';
 import { described, runStep } from '../features/render/step-command.ts';
 import { placeholderMember } from '../features/render/template/listed-members.ts';
 import { readState, removeIfThere } from '../system/files/files.ts';
-import { locate, type PinnedPath } from '../system/files/safe-path.ts';
+import { locate } from '../system/files/safe-path.ts';
 import { textOfFile } from '../system/files/utf8.ts';
 import { commandEnvironment } from '../system/programs/command-environment.ts';
 import type { Environment } from '../system/programs/run-program.ts';
@@ -96,15 +96,12 @@ export type TargetState = 'no-file' | 'no-block' | 'block' | 'damaged' | 'whole-
 export function targetState(target: string, block: ManagedBlock | undefined): TargetState {
   if (target === '' || !existsSync(target)) return 'no-file';
   if (block === undefined) return 'whole-file';
-  let place: PinnedPath | undefined;
   try {
-    place = locate(target);
+    using place = locate(target);
     const split = splitAtBlock(target, readState(place)?.bytes.toString('latin1') ?? '', block);
     return split.inside === undefined ? 'no-block' : 'block';
   } catch {
     return 'damaged';
-  } finally {
-    place?.close();
   }
 }
 

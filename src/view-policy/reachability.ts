@@ -54,7 +54,7 @@ export class ReachabilitySweep {
     const names = new Set(order.slice(0, MAX_PINGED_MEMBERS));
     for (const name of this.#targets.keys()) if (!names.has(name)) this.#targets.delete(name);
     for (const name of names) {
-      if (!this.#targets.has(name)) this.#targets.set(name, { missed: 0 });
+      this.#targets.getOrInsert(name, { missed: 0 });
     }
     const absent = [...this.#targets].flatMap(([name, target]) => (isAbsent(target) ? [name] : []));
     const others = order.slice(MAX_PINGED_MEMBERS);

@@ -54,12 +54,8 @@ export class Watchers {
 
   async #changed(query: Query, gone: Promise<void>): Promise<void> {
     const key = `${query.index} ${query.datacenter} ${resourceOf(query)}`;
-    const group = this.#groups.get(key) ?? { query, wakers: new Set(), isQueued: false };
-    this.#groups.set(key, group);
-    let wake = (): void => undefined;
-    const woken = new Promise<void>((resolve) => {
-      wake = resolve;
-    });
+    const group = this.#groups.getOrInsert(key, { query, wakers: new Set(), isQueued: false });
+    const { promise: woken, resolve: wake } = Promise.withResolvers<void>();
     group.wakers.add(wake);
     this.#check(group);
     await within(this.#clock, query.waitMs, Promise.race([woken, gone]));

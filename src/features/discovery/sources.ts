@@ -179,19 +179,15 @@ function validAddressesIn(path: string, text: string, skipped: string[]): readon
 /** Reads a file of join addresses. Rejects if the file is unreadable, too large or not a regular file. */
 async function readSource(path: string): Promise<string> {
   // Open without blocking, because a pipe with no writer would delay all other join entries.
-  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
-  try {
-    const stats = await file.stat();
-    if (!stats.isFile()) throw new CodedError('ERR_JOIN_SOURCE', `${path} is not a regular file`);
-    if (stats.size > MAX_SOURCE_BYTES) {
-      const text = `${path} has ${stats.size} bytes, but the limit is ${MAX_SOURCE_BYTES} bytes`;
-      throw new CodedError('ERR_JOIN_SOURCE', text);
-    }
-    const { bytesRead, buffer } = await file.read(Buffer.alloc(MAX_SOURCE_BYTES), 0, MAX_SOURCE_BYTES, 0);
-    return textOfFile(buffer.subarray(0, bytesRead));
-  } finally {
-    await file.close();
+  await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  const stats = await file.stat();
+  if (!stats.isFile()) throw new CodedError('ERR_JOIN_SOURCE', `${path} is not a regular file`);
+  if (stats.size > MAX_SOURCE_BYTES) {
+    const text = `${path} has ${stats.size} bytes, but the limit is ${MAX_SOURCE_BYTES} bytes`;
+    throw new CodedError('ERR_JOIN_SOURCE', text);
   }
+  const { bytesRead, buffer } = await file.read(Buffer.alloc(MAX_SOURCE_BYTES), 0, MAX_SOURCE_BYTES, 0);
+  return textOfFile(buffer.subarray(0, bytesRead));
 }
 
 const COMMAND_TIMEOUT_MS = 10_000;

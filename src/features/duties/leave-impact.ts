@@ -48,9 +48,8 @@ function voterLists(
   for (const member of members) {
     const digest = candidates.has(member.name) && dutyStatusesOf(member).get(survey.name)?.votersDigest;
     if (!digest) continue;
-    const group = byDigest.get(digest) ?? [];
+    const group = byDigest.getOrInsert(digest, []);
     if (member.status !== 'failed') group.push(member.name);
-    byDigest.set(digest, group);
   }
   const votersOn = async (member: string): Promise<readonly string[]> => {
     const { availability } = await ask(survey.name, member);

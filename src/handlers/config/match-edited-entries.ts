@@ -25,7 +25,7 @@ export function matchEntries<H extends { readonly entry: SerfEntry }>(
     const free = new Map<string, H[]>();
     for (const handler of handlers.filter((candidate) => !taken.has(candidate)).reverse()) {
       const key = likeness(handler.entry);
-      if (free.get(key)?.push(handler) === undefined) free.set(key, [handler]);
+      free.getOrInsert(key, []).push(handler);
     }
     if (free.size === 0) break;
     matches = entries.map((entry, at) => matches[at] ?? free.get(likeness(entry))?.pop());

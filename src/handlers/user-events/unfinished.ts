@@ -42,9 +42,9 @@ export class UnfinishedEvents {
   }
 
   add(event: UserEvent): void {
-    const events = this.#byName.get(event.name) ?? new Map<UserEvent, number>();
+    const events = this.#byName.getOrInsert(event.name, new Map());
     const copies = events.get(event) ?? 0;
-    this.#byName.set(event.name, events.set(event, copies + 1));
+    events.set(event, copies + 1);
     if (copies > 0) return;
     if (this.#counted.size + this.#newest.size === 0 && this.#hasRoom(event)) this.#list(event);
     else this.#addBeyondLimits(event);

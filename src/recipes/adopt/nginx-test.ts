@@ -1,6 +1,6 @@
 // Tests a change against the whole configuration of the running nginx, because a reload by SIGHUP reports no errors.
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { shellWord } from '../../base/text.ts';
@@ -105,11 +105,8 @@ function untested(reason: string): NginxVerdict {
 }
 
 async function errorOfCopy(master: NginxMaster, files: NginxFiles): Promise<string | undefined> {
-  const folder = mkdtempSync(join(tmpdir(), 'reeve-recipe-'));
-  try {
-    const error = await nginxError({ ...master, main: writeCopies(files, folder) });
-    return error && withOriginalPaths(error, files).replaceAll(folder, files.directory);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'reeve-recipe-'));
+  const folder = temporary.path;
+  const error = await nginxError({ ...master, main: writeCopies(files, folder) });
+  return error && withOriginalPaths(error, files).replaceAll(folder, files.directory);
 }

@@ -124,7 +124,7 @@ export class AnnouncedServices {
       this.#use(announcer, document);
       return undefined;
     }
-    this.#waiting.set(announced.digest, (this.#waiting.get(announced.digest) ?? new Set<string>()).add(name));
+    this.#waiting.getOrInsert(announced.digest, new Set()).add(name);
     return isAlive ? announced.digest : undefined;
   }
 

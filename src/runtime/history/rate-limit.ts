@@ -22,11 +22,11 @@ export class HistoryRateLimiter {
    * receives the number of dropped entries.
    */
   admits(kind: string, over: (left: number) => void): boolean {
-    let window = this.#windows.get(kind);
-    if (window === undefined) {
-      window = { entries: 0, timer: startTimer(() => this.#end(kind), WINDOW_MS).unref(), over };
-      this.#windows.set(kind, window);
-    }
+    const window = this.#windows.getOrInsertComputed(kind, () => ({
+      entries: 0,
+      timer: startTimer(() => this.#end(kind), WINDOW_MS).unref(),
+      over,
+    }));
     window.entries += 1;
     return window.entries <= PER_WINDOW;
   }

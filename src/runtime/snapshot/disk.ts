@@ -130,7 +130,7 @@ export class SnapshotDisk implements SnapshotStore {
   }
 
   async #open(flags: number): Promise<void> {
-    const place = locate(this.#path);
+    using place = locate(this.#path);
     let handle: FileHandle | undefined;
     try {
       if (flags === FLAGS) await recover(place);
@@ -144,8 +144,6 @@ export class SnapshotDisk implements SnapshotStore {
     } catch (error) {
       await handle?.close();
       throw error;
-    } finally {
-      place.close();
     }
   }
 
@@ -192,7 +190,7 @@ export class SnapshotDisk implements SnapshotStore {
   async replace(bytes: Uint8Array): Promise<void> {
     // The path is resolved each time, because the directory may have been recreated.
     await this.#withErrorContext('write', async () => {
-      const place = locate(this.#path);
+      using place = locate(this.#path);
       const known = lstatSync(place.at(), { throwIfNoEntry: false });
       try {
         // Check again, because the file may have been replaced. The rename must not overwrite a device file.
@@ -205,8 +203,6 @@ export class SnapshotDisk implements SnapshotStore {
         if (this.#openError !== undefined) await this.#open(FLAGS);
         this.#openError = undefined;
         this.#size = bytes.length;
-      } finally {
-        place.close();
       }
     });
   }

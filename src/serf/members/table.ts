@@ -342,10 +342,9 @@ class GoneMembers<T extends { readonly facts: MemberFacts }> {
 
   #fail(member: T): void {
     const address = hostPort(member.facts.address);
-    const there = this.#failedAt.get(address) ?? new Set();
     this.failed.add(member);
     this.#addresses.set(member, address);
-    this.#failedAt.set(address, there.add(member));
+    this.#failedAt.getOrInsert(address, new Set()).add(member);
   }
 
   #noLongerFailed(member: T): void {

@@ -65,11 +65,7 @@ const readings = new WeakMap<Uint8Array, Reading>();
  * `failed` and returns the tags decoded so far.
  */
 export function decodeTags(meta: Uint8Array, failed?: (why: string) => void): ReadonlyMap<string, string> {
-  let reading = readings.get(meta);
-  if (reading === undefined) {
-    reading = readTags(meta);
-    readings.set(meta, reading);
-  }
+  const reading = readings.getOrInsertComputed(meta, readTags);
   if (reading.error !== undefined) failed?.(reading.error);
   return reading.tags;
 }

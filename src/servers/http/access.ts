@@ -29,9 +29,7 @@ const USERS = new WeakMap<Socket, Promise<number | undefined>>();
 
 /** The user at the other end of a connection. The lookup is slow, so it runs once for each connection. */
 export function clientUser(socket: Socket): Promise<number | undefined> {
-  const user = USERS.get(socket) ?? peerUser(socket);
-  USERS.set(socket, user);
-  return user;
+  return USERS.getOrInsertComputed(socket, () => peerUser(socket));
 }
 
 /**

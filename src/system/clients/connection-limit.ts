@@ -157,9 +157,7 @@ export function surplus<C extends CountedClient>(clients: readonly C[], limit: n
 function nextToEvict<C extends CountedClient>(clients: readonly C[]): C | undefined {
   const owned = new Map<string, C[]>();
   for (const client of clients) {
-    const others = owned.get(client.owner);
-    if (others === undefined) owned.set(client.owner, [client]);
-    else others.push(client);
+    owned.getOrInsert(client.owner, []).push(client);
   }
   let slowest: readonly C[] = [];
   for (const held of owned.values()) if (held.length > slowest.length) slowest = held;

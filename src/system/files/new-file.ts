@@ -40,9 +40,7 @@ function removeLeftovers(place: PinnedPath): Promise<void> {
       if (isLeft) await unlink(place.at(name));
     }
   };
-  const cleanup = cleanups.get(place.directory) ?? clean().catch(() => undefined);
-  cleanups.set(place.directory, cleanup);
-  return cleanup;
+  return cleanups.getOrInsertComputed(place.directory, () => clean().catch(() => undefined));
 }
 
 function hasExited(pid: number): boolean {

@@ -40,7 +40,7 @@ const OTHERS_WRITE = 0o002;
 const STICKY = 0o1000;
 
 /** A file name together with an open descriptor of its directory, so that the path cannot be redirected. */
-export interface PinnedPath {
+export interface PinnedPath extends Disposable {
   /** The path with all symlinks resolved. This path is used in messages and passed to other programs. */
   readonly path: string;
   readonly directory: string;
@@ -104,6 +104,7 @@ function pinnedPathOf(held: Held, name: string): PinnedPath {
     isShared: held.isShared,
     at: (other = name) => pathIn(held, other),
     close: () => closeSync(held.descriptor),
+    [Symbol.dispose]: () => closeSync(held.descriptor),
   };
 }
 

@@ -28,7 +28,7 @@ export class UnitAccess {
   constructor(text: string) {
     const lines = text.replace(/^[ \t]*[#;].*\n/gm, '').replace(/\\\r?\n/g, ' ');
     for (const [, name = '', value = ''] of lines.matchAll(/^[ \t]*(\w+)[ \t]*=(.*)$/gm))
-      this.#values.set(name, [...(this.#values.get(name) ?? []), value.trim()]);
+      this.#values.getOrInsert(name, []).push(value.trim());
   }
 
   /** True if a drop-in must add `value` to the list `directive` for the unit to have that access. */

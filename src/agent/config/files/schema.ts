@@ -27,9 +27,8 @@ export function configSchema(table: KeyTable): Schema {
       continue;
     }
     const name = key.slice(0, dot);
-    const group = groups.get(name) ?? {};
+    const group = groups.getOrInsert(name, {});
     group[key.slice(dot + 1)] = keySchema(spec);
-    groups.set(name, group);
     properties[name] = { type: 'object', properties: group, additionalProperties: false };
   }
   return {

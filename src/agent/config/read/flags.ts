@@ -43,7 +43,7 @@ export function flagsForPaths(paths: readonly string[]): readonly GivenFlag[] {
  */
 export function layerFromFlags(table: KeyTable, flags: readonly GivenFlag[]): ConfigLayer {
   const given = new Map<string, string[]>();
-  for (const { name, value } of flags) given.set(name, [...(given.get(name) ?? []), value]);
+  for (const { name, value } of flags) given.getOrInsert(name, []).push(value);
   const known = new Set([...Object.keys(FILE_FLAGS), ...Object.values(table).map(({ flag }) => flag)]);
   for (const name of given.keys()) {
     if (!known.has(name)) throw new CodedError('ERR_FLAG', `flag provided but not defined: -${name}`);

@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { systemHost } from '../../../agent/config/host.ts';
@@ -23,17 +23,14 @@ export async function inspectStaged(
   flags: readonly GivenFlag[],
   env: Environment,
 ): Promise<Inspection> {
-  const folder = mkdtempSync(join(tmpdir(), 'reeve-staged-'));
-  try {
-    // The name determines the format.
-    const draft = join(folder, basename(destination));
-    writeFileSync(draft, content, { mode: 0o600 });
-    return await inspectSources(
-      [...flags, ...flagsForPaths(filesWithDraft(destination, draft))],
-      env,
-      systemHost,
-    );
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'reeve-staged-'));
+  const folder = temporary.path;
+  // The name determines the format.
+  const draft = join(folder, basename(destination));
+  writeFileSync(draft, content, { mode: 0o600 });
+  return await inspectSources(
+    [...flags, ...flagsForPaths(filesWithDraft(destination, draft))],
+    env,
+    systemHost,
+  );
 }

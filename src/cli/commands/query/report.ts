@@ -93,9 +93,7 @@ function groupAnswers(answers: QueryOutcome['answers']): Group[] {
   const groups = new Map<string, { names: string[]; payload: Uint8Array }>();
   for (const [name, payload] of answers) {
     const key = textOfBytes(trimmed(payload));
-    const group = groups.get(key);
-    if (group === undefined) groups.set(key, { names: [name], payload });
-    else group.names.push(name);
+    groups.getOrInsert(key, { names: [], payload }).names.push(name);
   }
   return [...groups.values()]
     .map(({ names, payload }) => ({ names: names.sort(), payload }))

@@ -13,9 +13,7 @@ export interface DutyClaims {
 export function claimsOf(members: readonly MemberInfo[]): ReadonlyMap<string, DutyClaims> {
   const duties = new Map<string, DutyClaims>();
   const claims = (name: string): DutyClaims => {
-    const known = duties.get(name) ?? { hasManyOwners: false, epochs: new Map() };
-    duties.set(name, known);
-    return known;
+    return duties.getOrInsert(name, { hasManyOwners: false, epochs: new Map() });
   };
   for (const member of members) {
     for (const [name, status] of dutyStatusesOf(member))

@@ -196,7 +196,7 @@ export class RankElection {
   }
 
   #ask(now: Millis, round: Round, names: readonly string[]): void {
-    for (const name of names) if (!round.heardAt.has(name)) round.heardAt.set(name, now);
+    for (const name of names) round.heardAt.getOrInsert(name, now);
     if (now < round.sendAt) return;
     round.sendAt = now + Math.min(Math.max((now - round.startedAt) / 2, MIN_RESEND_MS), MAX_RESEND_MS);
     for (const to of names)

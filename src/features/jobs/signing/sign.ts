@@ -5,7 +5,7 @@ import {
   closeSync,
   existsSync,
   fchmodSync,
-  mkdtempSync,
+  mkdtempDisposableSync,
   openSync,
   readFileSync,
   rmSync,
@@ -51,18 +51,15 @@ export interface SigningOptions {
  * @throws CodedError `ERR_JOB_SIGNING`
  */
 export async function signRequest(request: JobRequest, { key, env }: SigningOptions): Promise<string> {
-  const directory = mkdtempSync(join(tmpdir(), 'reeve-sign-'));
-  try {
-    // Pass the message as a file, because ssh-keygen reads a passphrase from stdin if there is no terminal.
-    const message = join(directory, 'request');
-    writeFileSync(message, signedMessage(request));
-    if (key === undefined) return await signWithAgent(message, env);
-    // Shells do not expand the tilde in `-key=~/.ssh/id_ed25519`.
-    const path = key.replace(/^~(?=\/)/, () => env['HOME'] ?? homedir());
-    return await signWithKey(message, path, env);
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+  using temporary = mkdtempDisposableSync(join(tmpdir(), 'reeve-sign-'));
+  const directory = temporary.path;
+  // Pass the message as a file, because ssh-keygen reads a passphrase from stdin if there is no terminal.
+  const message = join(directory, 'request');
+  writeFileSync(message, signedMessage(request));
+  if (key === undefined) return await signWithAgent(message, env);
+  // Shells do not expand the tilde in `-key=~/.ssh/id_ed25519`.
+  const path = key.replace(/^~(?=\/)/, () => env['HOME'] ?? homedir());
+  return await signWithKey(message, path, env);
 }
 
 function cannotSign(reason: string): CodedError {

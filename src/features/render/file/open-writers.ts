@@ -48,12 +48,8 @@ async function isLeaseRefused(path: string): Promise<boolean | undefined> {
 }
 
 function openNoFollow(path: string): number {
-  const place = locate(path);
-  try {
-    return openSync(place.at(), SAFE_READ_FLAGS);
-  } finally {
-    place.close();
-  }
+  using place = locate(path);
+  return openSync(place.at(), SAFE_READ_FLAGS);
 }
 
 /**

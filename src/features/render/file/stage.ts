@@ -76,23 +76,18 @@ async function copyAttributes(
   path: string | undefined,
 ): Promise<CommandRecord & { readonly lacksLabel: boolean }> {
   // The file may have been replaced with a FIFO in the meantime.
-  const source = await open(from, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-  try {
-    // Copy attributes only from the file that was read. A substituted file could be setuid, or have an owner who must
-    // not see the content.
-    if (!isSameFile(await source.stat(), known))
-      throw new Error('another process has just replaced the file');
-    const env = { PATH: path ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
-    const lacksLabel = !(await copyLabel(source, to, env));
-    const copied = await runCommand({
-      step: 'stage',
-      argv: ['cp', '--attributes-only', '--preserve=all', '--', '/dev/fd/3', '/dev/fd/4'],
-      descriptors: [source.fd, to.fd],
-      env,
-      timeoutMs: COPY_TIMEOUT_MS,
-    });
-    return { ...copied, lacksLabel };
-  } finally {
-    await source.close();
-  }
+  await using source = await open(from, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  // Copy attributes only from the file that was read. A substituted file could be setuid, or have an owner who must
+  // not see the content.
+  if (!isSameFile(await source.stat(), known)) throw new Error('another process has just replaced the file');
+  const env = { PATH: path ?? '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' };
+  const lacksLabel = !(await copyLabel(source, to, env));
+  const copied = await runCommand({
+    step: 'stage',
+    argv: ['cp', '--attributes-only', '--preserve=all', '--', '/dev/fd/3', '/dev/fd/4'],
+    descriptors: [source.fd, to.fd],
+    env,
+    timeoutMs: COPY_TIMEOUT_MS,
+  });
+  return { ...copied, lacksLabel };
 }

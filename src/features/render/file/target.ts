@@ -10,7 +10,7 @@ export const MAX_FILE_BYTES = 64 << 20;
  * A renderer's file and its hidden helper files. The directories are held open, so that an attacker cannot redirect
  * writes by moving a directory or replacing a directory with a symlink.
  */
-export interface Target {
+export interface Target extends Disposable {
   /** The target's path with all symlinks resolved. This path is shown in messages and passed to commands. */
   readonly path: string;
   /** The path of the staged file, as passed to commands. */
@@ -42,7 +42,7 @@ export interface Target {
   /** The lock file, held by the process that writes the target. */
   readonly lock: string;
   /** Closes the directories. The paths are invalid afterwards. */
-  close(): void;
+  [Symbol.dispose](): void;
 }
 
 /**
@@ -54,36 +54,30 @@ export interface Target {
  * @throws CodedError `ERR_RENDER_TARGET`
  */
 export async function openTarget(target: string, spare?: string): Promise<Target> {
-  const place = reported(target, () => locate(target));
-  try {
-    const known = lstatSync(place.at(), { throwIfNoEntry: false });
-    if (known !== undefined && !known.isFile()) throw targetError(target, 'it is not a regular file');
-    const isBeside = spare === undefined || isWritable(place);
-    const helpers = isBeside ? place : await madeDirectory(spare);
-    const nameOf = (what: string): string => `.${place.name}.reeve-${what}`;
-    const helper = (what: string): string => helpers.at(nameOf(what));
-    return {
-      path: place.path,
-      stagedPath: join(helpers.directory, nameOf('new')),
-      place,
-      helpers,
-      file: place.at(),
-      staged: helper('new'),
-      old: helper('old'),
-      oldPath: join(helpers.directory, nameOf('old')),
-      pending: helper('pending'),
-      workers: helper('workers'),
-      journal: helper('journal'),
-      lock: helper('lock'),
-      close: () => {
-        place.close();
-        if (!isBeside) helpers.close();
-      },
-    };
-  } catch (error) {
-    place.close();
-    throw error;
-  }
+  using directories = new DisposableStack();
+  const place = directories.use(reported(target, () => locate(target)));
+  const known = lstatSync(place.at(), { throwIfNoEntry: false });
+  if (known !== undefined && !known.isFile()) throw targetError(target, 'it is not a regular file');
+  const isBeside = spare === undefined || isWritable(place);
+  const helpers = isBeside ? place : directories.use(await madeDirectory(spare));
+  const nameOf = (what: string): string => `.${place.name}.reeve-${what}`;
+  const helper = (what: string): string => helpers.at(nameOf(what));
+  const opened = directories.move();
+  return {
+    path: place.path,
+    stagedPath: join(helpers.directory, nameOf('new')),
+    place,
+    helpers,
+    file: place.at(),
+    staged: helper('new'),
+    old: helper('old'),
+    oldPath: join(helpers.directory, nameOf('old')),
+    pending: helper('pending'),
+    workers: helper('workers'),
+    journal: helper('journal'),
+    lock: helper('lock'),
+    [Symbol.dispose]: () => opened.dispose(),
+  };
 }
 
 /** Opens a target for the duration of the callback. */
@@ -92,12 +86,8 @@ export async function withTarget<T>(
   spare: string | undefined,
   work: (target: Target) => Promise<T> | T,
 ): Promise<T> {
-  const opened = await openTarget(target, spare);
-  try {
-    return await work(opened);
-  } finally {
-    opened.close();
-  }
+  using opened = await openTarget(target, spare);
+  return await work(opened);
 }
 
 /**

@@ -41,7 +41,7 @@ export function listedInstances(value: unknown, wrong: (why: string) => CodedErr
     );
   const byNode = new Map<string, ListedInstance[]>();
   for (const listed of services.services.flatMap(({ instances }) => instances)) {
-    if (listed.source !== 'role') byNode.set(listed.node, [...(byNode.get(listed.node) ?? []), listed]);
+    if (listed.source !== 'role') byNode.getOrInsert(listed.node, []).push(listed);
   }
   return {
     instancesOf(member) {

@@ -18,9 +18,7 @@ export const MAX_FAILURE_AGE_MS: Millis = 24 * 3_600_000;
 export const UNSYNCED_MS: Millis = 60_000;
 
 export function markOf({ marks }: Row, key: string): Mark {
-  const mark = marks.get(key) ?? { isSelected: false, since: 0, runs: [] };
-  marks.set(key, mark);
-  return mark;
+  return marks.getOrInsert(key, { isSelected: false, since: 0, runs: [] });
 }
 
 /** Notes whether the handler should list the member. Returns true if the member has entered its selection. */

@@ -81,7 +81,7 @@ export class Rows {
   take(now: Millis): RowChanges {
     const expired = new Map<string, string[]>();
     const report = (key: string, { member }: Row): void => {
-      if (expired.get(key)?.push(member.name) === undefined) expired.set(key, [member.name]);
+      expired.getOrInsert(key, []).push(member.name);
     };
     for (const row of this.#edited) {
       for (const [key, mark] of row.marks)

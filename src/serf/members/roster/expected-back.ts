@@ -213,6 +213,6 @@ export class ExpectedBack {
   }
 
   #addPlace(place: string, name: string): void {
-    this.#places.set(place, (this.#places.get(place) ?? new Set<string>()).add(name));
+    this.#places.getOrInsert(place, new Set()).add(name);
   }
 }

@@ -64,8 +64,7 @@ export class DutyMonitor {
 
   #problemsOf(now: Millis, survey: DutySurvey): HealthProblem[] {
     const { name } = survey;
-    const tracked: Tracked = this.#tracked.get(name) ?? { conditions: new Map() };
-    this.#tracked.set(name, tracked);
+    const tracked = this.#tracked.getOrInsert(name, { conditions: new Map() });
     const findings = [
       ...findingsOf(survey, this.#failoverMs(now, survey, tracked)),
       ...(hasFailedRelease(now, survey.local, tracked) ? [failedRelease(name)] : []),

@@ -117,8 +117,7 @@ export class RunTable {
 
   /** Runs `task` as soon as all earlier tasks for the same run have ended. */
   exclusive(now: Millis, id: string, task: Task): void {
-    const queue = this.#tasks.get(id) ?? [];
-    this.#tasks.set(id, queue);
+    const queue = this.#tasks.getOrInsert(id, []);
     const release = (at: Millis): void => {
       queue.shift();
       if (queue[0] !== undefined) queue[0](at, release);

@@ -18,6 +18,6 @@ it(
     put(target.file, 'a trap');
     const staging = stage(target, Buffer.from('new'), known, 0o644, process.env['PATH']);
     await expect(staging).rejects.toThrow('another process has just replaced the file');
-    target.close();
+    target[Symbol.dispose]();
   },
 );
