@@ -80,7 +80,9 @@ it('does not watch a rollback, but watches the withdrawn release when it is depl
 it('advises the rollback after a failed script, and warns on that host until a run succeeds there', async () => {
   const { stage, workload, webs, deploy, advice } = await site('v1');
   const warnings = () => webs[0].agent?.features.catchUp.problems();
-  expect(stepsOf(await deploy('missing'))).toMatch(/Roll back: reeve job run deploy v1\n.*maint off/);
+  expect(stepsOf(await deploy('missing'))).toMatch(
+    /Roll back: reeve job run deploy v1\nOther options:.*maint off/s,
+  );
   workload.setMaintenance(webs[0].base, false);
   await pass(stage, 2_000);
   expect([advice(), warnings()?.length]).toEqual([['Roll back: reeve job run deploy v1'], 1]);
