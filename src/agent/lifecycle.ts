@@ -11,13 +11,24 @@ export interface Lifecycle {
   isRestarting: boolean;
   readonly ended: Promise<number>;
   readonly end: (code: number) => void;
+  /** Run when a signal or `leave` stops the agent, but not after a failure, from which the service manager restarts it. */
+  readonly onRequestedStop: (() => void)[];
   /** Cleanup functions, registered in startup order and run in reverse. */
   readonly cleanups: (() => Promise<void> | void)[];
 }
 
 export function beginLifecycle(platform: Platform, config: AgentConfig): Lifecycle {
   const { promise: ended, resolve: end } = Promise.withResolvers<number>();
-  return { platform, config, needsRestart: [], isRestarting: false, ended, end, cleanups: [] };
+  return {
+    platform,
+    config,
+    needsRestart: [],
+    isRestarting: false,
+    ended,
+    end,
+    onRequestedStop: [],
+    cleanups: [],
+  };
 }
 
 export async function cleanUp({ cleanups }: Lifecycle): Promise<void> {

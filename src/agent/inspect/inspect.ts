@@ -18,6 +18,7 @@ import { overrideNotes } from '../config/read/overrides.ts';
 import { isYaml } from '../config/read/syntax.ts';
 import { CONFIG_TABLE } from '../config/table/table.ts';
 import { handlerOrderNotes } from '../config/validate/filter-warnings.ts';
+import { moduleSyntaxErrors } from '../config/validate/module-syntax.ts';
 import { openGossipNotes, withoutNoKeyWarning } from '../config/validate/open-gossip.ts';
 import { programWarnings } from '../config/validate/program-warnings.ts';
 import { CLOSED_SERVICE_NOTE, wouldServiceBeClosed } from './closed-service.ts';
@@ -38,9 +39,12 @@ export async function inspectSources(
 ): Promise<Inspection> {
   const isLoaded = (directory: string): boolean =>
     agentsAmong(processesHere(), resolve(directory)).length > 0;
-  const read = await readConfiguration(flags, env, host, isLoaded);
+  const read = await readConfiguration(flags, env, host, { isLoaded });
   const { config, files } = read;
-  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config))];
+  const later = config
+    ? [...startDiagnostics(config), ...(await moduleSyntaxErrors(config)).map(diagnosticOf)]
+    : [];
+  const found = [...read.faults, ...later];
   const diagnostics = found.filter((diagnostic) => !isSuppliedByUnit(diagnostic));
   const isAgentUser = !files.some(({ path }) => isServiceFile(path));
   const notes = [

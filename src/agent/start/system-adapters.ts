@@ -1,6 +1,6 @@
 import type { ClusterFactsConfig } from '../../feature-api/cluster-facts.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
-import { readBootId } from '../../features/jobs/target/host-identity.ts';
+import { readBootId, readInitId } from '../../features/jobs/target/host-identity.ts';
 import { ClusterSettings } from '../../features/settings/feature.ts';
 import { type HistoryParts, HistoryRecorder } from '../../runtime/history/recorder.ts';
 import { systemPlatform } from '../../runtime/platform.ts';
@@ -17,6 +17,7 @@ export const SYSTEM_ADAPTERS = {
   platform: systemPlatform,
   lockStateDirectory,
   readBootId,
+  readInitId,
   createHistory: (parts: HistoryParts) => new HistoryRecorder(parts),
   createSettings: (host: FeatureHost<ClusterFactsConfig>) => new ClusterSettings(host),
   createHostFeatures,

@@ -18,6 +18,8 @@ export function simulatedAdapters(agent: Agent): Adapters {
     platform: () => agent.process,
     lockStateDirectory: async () => ({ release() {} }),
     readBootId: () => `boot ${agent.host.machine.boots}`,
+    // A simulated agent is never asked to stop, so its temporary tags would not end.
+    readInitId: () => undefined,
     createHistory: ({ stores: _stores, ...parts }) => new HistoryRecorder(parts),
     createHostFeatures: (host, sources) => {
       agent.problems = sources.problems;

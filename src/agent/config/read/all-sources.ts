@@ -5,7 +5,7 @@ import { type Note, warning } from '../../../base/notes.ts';
 import type { Environment } from '../../../system/programs/run-program.ts';
 import { yieldToEventLoop } from '../../../system/time-slices.ts';
 import type { ReadConfig } from './decode.ts';
-import { readSources, refused, type SourceFile } from './file.ts';
+import { decodeSources, type FileText, readSources, refused, type SourceFile } from './file.ts';
 import { configPaths, type GivenFlag, layerFromEnvironment, layerFromFlags } from './flags.ts';
 import { type ConfigLayer, type MergedConfig, mergeLayers, type Refusal } from './merge.ts';
 import { ownerNotes } from './permissions.ts';
@@ -38,21 +38,27 @@ interface MergedSources<V> {
 }
 
 /** Returns true if a running agent loads the directory, through a flag that the caller does not have. */
-export type IsLoaded = (directory: string) => boolean;
+type IsLoaded = (directory: string) => boolean;
+
+export interface ReadOptions {
+  readonly isLoaded?: IsLoaded;
+  /** Replaces all files on disk. */
+  readonly copy?: readonly FileText[] | undefined;
+}
 
 /** Reads all sources (files, environment, flags), continuing after errors. */
 export async function readAllSources<T extends KeyTable>(
   table: T,
   flags: readonly GivenFlag[],
   env: Environment,
-  isLoaded: IsLoaded = () => false,
+  { isLoaded = () => false, copy }: ReadOptions = {},
 ): Promise<ReadSources<ValuesOf<T>>> {
   const saved = flags.filter(({ isDefault }) => isDefault);
   const typed = flags.filter(({ isDefault }) => !isDefault);
   const fromFlags = attempt('the command line', () => layerFromFlags(table, typed));
   const fromEnvironment = attempt('the environment', () => layerFromEnvironment(table, env));
   const paths = configPaths(flags);
-  const files = await readSources(table, paths);
+  const files = await (copy === undefined ? readSources(table, paths) : decodeSources(table, copy));
   await yieldToEventLoop();
   const merge = (chosen: readonly SourceFile[]): MergedSources<ValuesOf<T>> => {
     const fromFiles = chosen.map(({ read }) => read);

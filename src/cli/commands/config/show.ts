@@ -44,7 +44,8 @@ export const command = defineCommand({
   handler: async ({ _: paths, ...flags }, context, given) => {
     const run = configArguments(given, paths, FLAGS, context);
     const inspection = await inspectSources(run, context.env, systemHost);
-    if (inspection.faults.length > 0) {
+    // An agent starts despite a broken module.
+    if (inspection.faults.some(({ code }) => code !== 'ERR_HANDLER_MODULE')) {
       showDiagnostics(inspection, context);
       return EXIT.error;
     }

@@ -24,6 +24,11 @@ function initStartMs(): number | undefined {
   return status && Number(status.startTicks) * TICK_MS;
 }
 
+/** Like `readBootId`, but the restart of any container also changes this ID. */
+export function readInitId(): string | undefined {
+  return identityOfProcess(1) ?? readBootId();
+}
+
 function readKernelBootId(): string | undefined {
   return tryOr(() => readFileSync(BOOT_ID_PATH, 'utf8').trim(), '') || undefined;
 }
