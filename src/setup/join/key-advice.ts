@@ -3,12 +3,11 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { ALLOW_PLAIN } from '../../base/plain-file.ts';
+import { ALLOW_PLAIN, PLAIN_FILE } from '../../base/plain-file.ts';
 import { type AgentState, addressOf, type Host } from '../host/host.ts';
 import { hasLeft, hasSavedPeers, isClosed, savedPeers } from '../host/saved-state.ts';
 import { keySetting } from '../plan/replace-key.ts';
 
-const LEAVE = "run 'sudo reeve leave'";
 const TIMEOUT = '-timeout 10m';
 
 export interface History {
@@ -20,12 +19,15 @@ export interface History {
   readonly cluster: 'same' | 'other' | 'none';
   readonly hasLivePeer: boolean;
   readonly hasLeft: boolean;
+  readonly isClosed: boolean;
   readonly isRunning: boolean;
 }
 
 /** The fix for each kind of cluster. Undefined if the host should keep its cluster, and the other side must change. */
 export interface KeyAdvice {
   readonly encrypted: string;
+  /** For a member that closes the connection, as one with another label does. */
+  readonly labelled: string;
   readonly closed: string | undefined;
   readonly plain: string | undefined;
   readonly hasKey: boolean;
@@ -49,6 +51,7 @@ export function historyOf(host: Host, agent: AgentState | undefined, isOwnCluste
     cluster: isMember ? cluster : 'none',
     hasLivePeer,
     hasLeft: hasLeft(host),
+    isClosed: isClosed(host),
     isRunning: agent !== undefined,
   };
 }
@@ -68,6 +71,8 @@ export function adviceFor(history: History): KeyAdvice {
   const { cluster, key, hasLivePeer } = history;
   const init = "run 'sudo reeve init' there";
   const removeKey = [...leaveSteps(history), `remove ${history.keySetting}`, `run '${ALLOW_PLAIN}'`];
+  // A host that allows a plain cluster waits only for a member that is known to encrypt.
+  const close = key === 'none' && !history.isClosed ? [`run 'sudo rm -f ${PLAIN_FILE}'`] : [];
   const mayMove = !hasLivePeer && cluster !== 'same';
   return {
     hasKey: key !== 'none',
@@ -76,6 +81,7 @@ export function adviceFor(history: History): KeyAdvice {
       hasLivePeer && cluster === 'same' && key === 'keyring'
         ? "To return after a missed key rotation, give the output of 'sudo reeve token -q' on a current member to 'sudo reeve join -force -' here."
         : keyFix(history, [], [TIMEOUT]),
+    labelled: keyFix(history, close, [TIMEOUT], 'To join another, encrypted cluster there'),
     closed: mayMove ? keyFix(history, [init], [TIMEOUT], 'To start an encrypted cluster') : undefined,
     plain:
       mayMove && key !== 'none'
@@ -104,10 +110,11 @@ function keyFix(history: History, first: readonly string[], more: readonly strin
   return sentence(goal ?? move, steps, ['-new-cluster', ...more]);
 }
 
-function leaveSteps({ cluster, key, isRunning }: History): string[] {
+function leaveSteps({ cluster, key, hasLivePeer, isRunning }: History): string[] {
   // A plain member cannot have missed a rotation, so it must leave even if it knows the address.
   if (cluster === 'none' || (cluster === 'same' && key !== 'none')) return [];
-  return isRunning ? [LEAVE] : ["run 'sudo systemctl start reeve'", LEAVE];
+  const leave = `run 'sudo reeve leave'${hasLivePeer ? '' : ' (ignore it if no member confirms that)'}`;
+  return isRunning ? [leave] : ["run 'sudo systemctl start reeve'", leave];
 }
 
 function sentence(goal: string, steps: readonly string[], flags: readonly string[]): string {

@@ -107,7 +107,8 @@ describe.runIf(canRunLab('the advice of join'))('the advice of join', { timeout:
     const fix = /(?:To|If you expect) .*?repeat this command(?: with ([-\w ]+))?\./.exec(advice);
     if (fix === null) throw new Error(`There is no fix in: ${advice}`);
     for (const [, command, isThere, setting, file] of fix[0].matchAll(STEP)) {
-      if (command !== undefined) (isThere ? seed : web).admin.succeed(command);
+      if (fix[0].includes(`'${command}' (ignore it`)) web.admin.run(command ?? '');
+      else if (command !== undefined) (isThere ? seed : web).admin.succeed(command);
       else if (file?.endsWith('.yaml')) web.succeed(`rm ${file}`);
       else web.succeed(`node -e '${DELETE_KEY}' ${file} ${setting}`);
     }

@@ -7,6 +7,7 @@ const NEW_HOST: History = {
   cluster: 'none',
   hasLivePeer: false,
   hasLeft: false,
+  isClosed: true,
   isRunning: true,
 };
 
@@ -26,7 +27,7 @@ it.each<[string, Partial<History>, RegExp]>([
     { key: 'fixed', cluster: 'same' },
     /remove SETTING, .*stop.* with -timeout/,
   ],
-  ['is in another cluster', { key: 'keyring', cluster: 'other' }, /leave', and repeat .* -new-cluster/],
+  ['is in another cluster', { key: 'keyring', cluster: 'other' }, /leave'.*, and repeat .* -new-cluster/],
   ['is stopped in another cluster', { key: 'keyring', cluster: 'other', isRunning: false }, /start.*leave/],
 ])('advises a host that %s', (_history, history, expected) => {
   expect(adviceFor({ ...NEW_HOST, ...history }).encrypted).toMatch(expected);
@@ -36,3 +37,10 @@ it('does not tell a working member to leave for an agent without a key', () => {
   const member = { ...NEW_HOST, key: 'keyring', cluster: 'other', hasLivePeer: true } as const;
   expect(adviceFor(member)).toMatchObject({ closed: undefined, plain: undefined });
 });
+
+it.each([true, false])(
+  'tells a host to close before a labelled cluster admits it, unless it is closed (%s)',
+  (isClosed) => {
+    expect(adviceFor({ ...NEW_HOST, isClosed }).labelled.includes('rm -f /etc/reeve/plain')).toBe(!isClosed);
+  },
+);
