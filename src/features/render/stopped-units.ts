@@ -76,7 +76,8 @@ export class StoppedUnits {
 
   /** An nginx that serves outside its unit counts as running. */
   #outagesOf(spec: RendererSpec): readonly UnitOutage[] {
-    if (this.strayProblem(spec) !== undefined) return [];
+    const isAllRunning = this.#states.values().every(({ activity }) => activity === 'running');
+    if (isAllRunning || this.strayProblem(spec) !== undefined) return [];
     return classifyReload(spec.commands.reload).units.flatMap((name) => {
       const state = this.#states.get(name);
       if (state === undefined || state.activity === 'running') return [];

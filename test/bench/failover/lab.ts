@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
+import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { earlierProgram } from '../../support/host/earlier-release.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { installBuild } from '../../support/lab/install.ts';
@@ -15,7 +15,9 @@ import { lossRules } from './rows.ts';
 
 /** Measures the default address recipe under systemd with real HAProxy, beside 3.0.0 and keepalived. */
 
-const USAGE = `Usage: npm run bench -- failover-lab [OPTION...]
+const USAGE = `Usage: npm run bench -- failover-lab [ROW...] [OPTION...]
+
+Rows: stop, cpu, power, loss, upgrade. The default is every row.
 
   --rounds N       repetitions of each fault (default 3)
   --seconds N      the duration of the idle time and of the packet loss (default 60)
@@ -30,11 +32,18 @@ const MIXED_MS = 17_000;
 const LOSS_PERCENT = 10;
 const TARGETS = { powerRatio: 0.75, stopMs: 2_500, cpuRatio: 0.7 };
 
-const { values } = readArguments(USAGE, {
-  rounds: { type: 'string', default: '3' },
-  seconds: { type: 'string', default: '60' },
-  earlier: { type: 'string' },
-});
+const { values, positionals } = readArguments(
+  USAGE,
+  {
+    rounds: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '60' },
+    earlier: { type: 'string' },
+  },
+  true,
+);
+const ROWS = ['stop', 'cpu', 'power', 'loss', 'upgrade'];
+const rows = new Set(positionals.length > 0 ? positionals : ROWS);
+for (const row of rows) if (!ROWS.includes(row)) exitWithUsage(USAGE, `Unknown row '${row}'`);
 const rounds = wholeNumber(USAGE, 'rounds', values.rounds, 1);
 const seconds = wholeNumber(USAGE, 'seconds', values.seconds, 1);
 
@@ -151,14 +160,14 @@ startKeepalived(lb1, KEEPALIVED_IP, 101);
 startKeepalived(lb2, KEEPALIVED_IP);
 print('| Measurement | This build | 3.0.0 | keepalived | Target | Load average |');
 print('| --- | ---: | ---: | ---: | --- | ---: |');
-await stopHaproxy();
-await idleCpu();
-await powerLoss('in a pair');
+if (rows.has('stop')) await stopHaproxy();
+if (rows.has('cpu')) await idleCpu();
+if (rows.has('power')) await powerLoss('in a pair');
 for (const host of [db1, old3]) installBuild(host);
 await current.admit(db1);
 await earlier.admit(old3);
-await powerLoss('among three');
-await packetLoss();
-await upgradeAndRollback();
+if (rows.has('power')) await powerLoss('among three');
+if (rows.has('loss')) await packetLoss();
+if (rows.has('upgrade')) await upgradeAndRollback();
 await lab.close();
 process.exit(isEveryTargetMet ? 0 : 1);

@@ -15,6 +15,8 @@ export const MAX_NEAR_CANDIDATES = 4;
  */
 const REPEATS = 3;
 const REPEAT_MS: Millis = 25;
+/** A timer may fire this much too early. A heartbeat is sent anyway, which saves a second wake-up. */
+const TIMER_SLACK_MS: Millis = 1;
 
 /** Schedules the heartbeats and release messages that this node sends to each of the other candidates. */
 export class Heartbeats {
@@ -89,7 +91,7 @@ export class Heartbeats {
       const spanMs = isNear ? leaseMs : Math.min(farMs, MAX_VALID_MS);
       const intervalMs = spanMs / BEATS_PER_LEASE;
       let dueAt = Math.min(this.#dueAt.get(name) ?? 0, now + intervalMs);
-      if (dueAt <= now || (isRepeat && isNear)) {
+      if (dueAt <= now + TIMER_SLACK_MS || (isRepeat && isNear)) {
         this.#send(name, { ...signal, validMs: Math.ceil(Math.max(spanMs, signal.validMs ?? 0)) });
         dueAt = now + intervalMs;
       }
