@@ -183,6 +183,11 @@ const BENCHMARKS = {
     file: 'test/bench/failover/main.ts',
     needsBuild: true,
   },
+  'failover-lab': {
+    summary: 'The default virtual IP under systemd with real HAProxy, compared with 3.0.0 and keepalived',
+    file: 'test/bench/failover/lab.ts',
+    needsBuild: true,
+  },
   'redis-faults': {
     summary: 'Outages and lost writes of Redis during 50 faults, compared with Sentinel',
     file: 'test/bench/redis-faults.ts',
