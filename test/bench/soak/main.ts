@@ -6,7 +6,7 @@ import { readArguments, wholeNumber } from '../../../scripts/lib/arguments.ts';
 import { makeRelease } from '../../support/host/release.ts';
 import { type Host, isolated, withHosts } from '../changes/hosts.ts';
 import type { Crowd } from '../fake-members.ts';
-import { BINARY, connect, median, sleep } from '../fleet.ts';
+import { BINARY, connect, ENV, median, sleep } from '../fleet.ts';
 import { print } from '../isolated.ts';
 import { serversAt } from '../wide/agent-rows.ts';
 import { KEY_TEXT, SERVING_MEMBERS } from '../wide/members.ts';
@@ -70,6 +70,8 @@ async function soak(host: Host, crowd: Crowd): Promise<void> {
 
 await isolated(import.meta.url, async () => {
   using work = mkdtempDisposableSync(join(tmpdir(), 'reeve-soak-'));
+  // The agent inherits the setting that the service and the container image have.
+  Object.assign(ENV, { MALLOC_TRIM_THRESHOLD_: '131072' });
   const setup = {
     size: MEMBERS,
     programs: { soak: BINARY ?? join(makeRelease(work.path), 'reeve') },
