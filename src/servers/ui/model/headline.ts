@@ -16,7 +16,7 @@ export interface Headline {
 }
 
 /** The headline has its own words for these kinds of problem. */
-const DESCRIBED_KINDS = ['maint', 'duty', 'duty-script', 'silent'];
+const DESCRIBED_KINDS = ['maint', 'duty', 'duty-script', 'silent', 'balancer'];
 
 export function headlineOf(
   { affected, unplanned, releases }: Diagnosis,
@@ -45,6 +45,7 @@ export function headlineOf(
       degradedNames,
       () => `${servicesAre(degradedNames)} failing on ${namesText([...degradedServices.keys()])}.`,
     ),
+    ...balancerProblems(unplanned),
     ...dutyProblems(unplanned),
     ...otherProblems(
       withoutVerdicts(unplanned, [...troubled, ...running]),
@@ -75,6 +76,14 @@ function withoutVerdicts(
     if (problem.members === undefined) return namesUndeclared ? [] : problem;
     return { ...problem, members: problem.members.filter((name) => !differing.has(name)) };
   });
+}
+
+function balancerProblems(problems: readonly ClusterProblem[]): string[] {
+  const balancers = [
+    ...new Set(problems.flatMap(({ what, members = [] }) => (what === 'balancer' ? members : []))),
+  ];
+  const subject = balancers.length === 1 ? 'The balancer' : 'The balancers';
+  return sentence(balancers, () => `${subject} on ${namesText(balancers)} cannot use some servers.`);
 }
 
 function dutyProblems(problems: readonly ClusterProblem[]): Set<string> {

@@ -36,7 +36,8 @@ export function verdictText(release: ReleaseFinding): string {
 }
 
 function hostsText(release: ReleaseRecord): string {
-  const { job, run, verdict, hosts } = release;
+  const { job, run, verdict, hosts, catchingUp } = release;
+  if (verdict === 'ok' && catchingUp !== undefined) return `${job} is catching up on ${listOf(catchingUp)}.`;
   if (verdict === 'ok')
     return run === undefined ? `${job} has no complete run yet.` : `${job} is current on all live hosts.`;
   if (hosts['failed'] !== undefined) return `${job} failed on ${listOf(hosts['failed'])}.`;

@@ -67,6 +67,7 @@ export function MemberReleases({ name }: { name: string }): JSX.Element | null {
 function iconOf(release: ReleaseFinding): string {
   if (release.needsOperator) return 'failed';
   if (release.setback !== undefined) return 'warning';
+  if (release.verdict === 'ok' && release.catchingUp !== undefined) return 'active';
   if (release.verdict === 'ok' && release.run === undefined) return 'left';
   return { ok: 'done', deploying: 'active', differs: 'warning' }[release.verdict];
 }

@@ -2,7 +2,9 @@ import { expect, it } from 'vitest';
 import { withoutRunningDrains } from '../../../../src/api/diagnosis.ts';
 import type { ClusterProblem } from '../../../../src/api/health.ts';
 import type { RunSummary } from '../../../../src/api/jobs.ts';
+import { releaseFinding } from '../../../../src/api/release-finding.ts';
 import type { ReleaseRecord } from '../../../../src/api/releases.ts';
+import { verdictText } from '../../../../src/servers/ui/model/releases.ts';
 import { headlineFor } from './headline-of.ts';
 
 const MEMBERS = ['web1', 'web2'].map((name) => ({
@@ -154,6 +156,20 @@ it('does not blame the hosts that a running rollback is about to repair', () => 
   expect(headlineFor(MEMBERS, { problems, releases: [release({ verdict: 'deploying', hosts })] })).toEqual({
     rest: `deploy is running. ${ALIVE}`,
   });
+});
+
+it('does not call a release current on all hosts while one catches up', () => {
+  const finding = releaseFinding(
+    release({ verdict: 'ok', hosts: { updating: ['web2'] }, catchingUp: ['web2'] }),
+  );
+  expect(verdictText(finding)).toBe('deploy is catching up on web2.');
+});
+
+it('reports the balancers that cannot use a server', () => {
+  const problems = [problem('balancer', 'lb1', 'lb2')];
+  expect(headlineFor(MEMBERS, { problems }).problem).toBe(
+    'The balancers on lb1 and lb2 cannot use some servers.',
+  );
 });
 
 it('reports what status reports: a long stop, a service without a host, and a problem of the whole cluster', () => {
