@@ -22,7 +22,20 @@ export type Offer = readonly string[] | 'files' | 'directories' | SourceName;
 
 /** Kinds of names that are looked up at completion time. */
 export type SourceName =
-  'interfaces' | 'installed' | 'jobs' | 'members' | 'recipes' | 'renderers' | 'runs' | 'services';
+  | 'duties'
+  | 'events'
+  | 'handlers'
+  | 'interfaces'
+  | 'installed'
+  | 'jobs'
+  | 'members'
+  | 'recipe-options'
+  | 'recipes'
+  | 'renderers'
+  | 'runs'
+  | 'services'
+  | 'tag-keys'
+  | 'tags';
 
 export type FlagTable = Readonly<Record<string, Flag>>;
 
@@ -47,6 +60,12 @@ export interface GivenFlag {
   readonly value: string;
   /** The earlier values that this one replaces, if the flag was repeated and is not an array. */
   readonly replaced?: readonly string[];
+}
+
+/** A flag that selects members. An empty filter is an error. Otherwise, an unset shell variable could select every host. */
+export function filterFlag(name: string, value: string, describe: string) {
+  const ifEmpty = `The value of -${name} is empty; give a value or omit the flag`;
+  return { type: 'array', group: 'Targets:', value, describe, ifEmpty } as const;
 }
 
 export const RPC_FLAGS = {

@@ -73,6 +73,20 @@ export class Expressions {
   }
 }
 
+/** Compiles filters of the form `key=regexp`. As in `reeve members`, a missing tag has an empty value. */
+export function tagTests(
+  filters: readonly string[],
+  problem: (text: string) => Error,
+): ((member: { readonly tags: ReadonlyMap<string, string> }) => boolean)[] {
+  const expressions = new Expressions();
+  return filters.map((word) => {
+    const equals = word.indexOf('=');
+    if (equals < 1) throw problem(`Invalid tag filter '${word}'; use the form key=regexp`);
+    const fits = expressions.matching(word.slice(equals + 1));
+    return (member) => fits(member.tags.get(word.slice(0, equals)) ?? '');
+  });
+}
+
 function refusal(text: string): CodedError {
   return new CodedError('ERR_RPC_REFUSED', text);
 }

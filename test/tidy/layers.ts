@@ -22,6 +22,7 @@ const BELOW_FEATURES = [
 const FEATURES = {
   maintenance: BELOW_FEATURES,
   checks: BELOW_FEATURES,
+  remote: BELOW_FEATURES,
   services: [...BELOW_FEATURES, 'checks', 'maintenance'],
   settings: [...BELOW_FEATURES, 'settings/core'],
   duties: [...BELOW_FEATURES, 'duties/core'],

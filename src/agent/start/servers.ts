@@ -62,6 +62,7 @@ export async function startServers(
   servers.push(http);
   cleanups.push(() => http.close());
   features.health.network.start();
+  features.remote.start(operations);
   await features.dns.start();
   await features.consul.start();
   await features.renderers.start(config.renderers);

@@ -2,13 +2,13 @@ import { exitWithUsage, readArguments, wholeNumber } from '../../../scripts/lib/
 import { AGENT } from '../../support/agents.ts';
 import { isolated } from '../changes/hosts.ts';
 
-const USAGE = `npm run bench -- wide --parts interfaces,workflows,lost-events,catch-up
-                      --sizes 40,400,4000   the numbers of fake members for the interfaces and workflows
-                      --only REGEXP         selects their rows by their title
+const USAGE = `npm run bench -- wide --parts interfaces,workflows,on-members,lost-events,catch-up
+                      --sizes 40,400,4000   the numbers of fake members for the first three parts
+                      --only REGEXP         selects the rows of the first two by their title
                       --baseline FILE       another build's dist/bin/agent.js, whose interfaces are also measured`;
 
 const { values } = readArguments(USAGE, {
-  parts: { type: 'string', default: 'interfaces,workflows,lost-events,catch-up' },
+  parts: { type: 'string', default: 'interfaces,workflows,on-members,lost-events,catch-up' },
   sizes: { type: 'string', default: '40,400,4000' },
   only: { type: 'string', default: '' },
   baseline: { type: 'string' },
@@ -23,6 +23,7 @@ const options = {
 const PARTS = new Map([
   ['interfaces', async () => (await import('./interfaces.ts')).measureInterfaces(options)],
   ['workflows', async () => (await import('./workflows.ts')).measureWorkflows(options)],
+  ['on-members', async () => (await import('./on-members.ts')).measureOnMembers(options)],
   ['lost-events', async () => (await import('./lost-events.ts')).measureLostEvents()],
   ['catch-up', async () => (await import('./catch-up.ts')).measureCatchUp()],
 ]);

@@ -87,13 +87,21 @@ describe('the command line', () => {
     expect(outcome.stdout).toMatch(/^Usage: reeve members \[options\]\n/);
   });
 
+  it('prints no help after a wrong flag of a command that Serf lacks, even in a pipe', async () => {
+    expect(await run(['config', 'show', '-bogus'])).toMatchObject({
+      code: 1,
+      stdout: '',
+      stderr:
+        "flag provided but not defined: -bogus\nRun 'reeve config show --help' for examples and options.\n",
+    });
+  });
+
   it.each([
     [['members', '-name'], 'flag needs an argument: -name'],
     [['members', '-tag'], 'flag needs an argument: -tag'],
     [['members', '-constructor'], 'flag provided but not defined: -constructor'],
     [['members', '-zz=1', '-yy=2'], 'flags provided but not defined: -zz, yy'],
     [['force-leave', '-x', 'node'], 'flag provided but not defined: -x'],
-    [['config', 'show', '-bogus'], 'flag provided but not defined: -bogus'],
   ])("%j: yargs errors use Go's wording", async (words, message) => {
     expect(await run(words)).toMatchObject({ code: 1, stderr: `${message}\n` });
   });

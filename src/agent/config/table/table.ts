@@ -5,6 +5,7 @@ import { DNS_KEYS } from '../../../features/dns/config.ts';
 import { DUTY_KEYS } from '../../../features/duties/config.ts';
 import { JOB_KEYS } from '../../../features/jobs/config.ts';
 import { MAINTENANCE_KEYS } from '../../../features/maintenance/config.ts';
+import { REMOTE_KEYS } from '../../../features/remote/config.ts';
 import { RENDERER_KEYS } from '../../../features/render/config.ts';
 import { SERVICE_KEYS } from '../../../features/services/config.ts';
 import { HANDLER_KEYS } from '../../../handlers/config/read-named-handlers.ts';
@@ -21,7 +22,7 @@ const GROUPS = {
   Cluster: { ...JOIN_KEYS, ...MEMBER_KEYS },
   Events: { ...EVENT_KEYS, ...HANDLER_KEYS, ...RENDERER_KEYS, ...JOB_KEYS },
   Service: { ...SERVICE_KEYS, ...CHECK_KEYS, ...MAINTENANCE_KEYS, ...DUTY_KEYS },
-  RPC: RPC_KEYS,
+  RPC: { ...RPC_KEYS, ...REMOTE_KEYS },
   HTTP: { ...HTTP_KEYS, ...CONSUL_KEYS },
   DNS: DNS_KEYS,
   'Log and metrics': { ...LOG_KEYS, ...HISTORY_KEYS, ...METRICS_KEYS },

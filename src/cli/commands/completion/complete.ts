@@ -1,14 +1,11 @@
-import { networkInterfaces } from 'node:os';
-import { DEFAULT_CONFIG_DIR } from '../../../system/systemd/installed-unit.ts';
-import { within } from '../../../system/timers.ts';
 import { flagOf, splitLine } from '../../argv.ts';
-import type { AgentClient, Command, CommandContext } from '../../command.ts';
-import { recipeDirectory } from '../../entry.ts';
-import type { Flag, GivenFlag, Offer, SourceName } from '../../flags.ts';
+import type { Command, CommandContext } from '../../command.ts';
+import type { Flag, Offer, SourceName } from '../../flags.ts';
 import { completions } from '../../program.ts';
 import { printable } from '../../style.ts';
 import { commandsBelow, loadCommand, nameOf } from '../index.ts';
 import type { Shell } from './scripts.ts';
+import { type Candidate, type Sources, sourcesOf } from './sources.ts';
 
 export type Completion =
   | { readonly type: 'words'; readonly candidates: readonly Candidate[] }
@@ -102,14 +99,15 @@ async function afterCommand(
   const { builder, offers = [], flagsAnywhere = false } = command;
   const { given, args, pending, isPastFlags } = splitLine(before, builder, flagsAnywhere);
   const offered = (offer: Offer | undefined, typed: string, start = '') =>
-    valuesOf(offer, typed, start, (source) => sources[source](given));
+    valuesOf(offer, typed, start, (source) => sources[source]({ given, args }));
   if (pending !== undefined) return offered(offerOf(builder[pending]), current);
   const { dashes, name: flag, value } = flagOf(current);
   if (dashes !== '' && !isPastFlags && value !== undefined) {
     return offered(offerOf(builder[flag]), value, `${dashes}${flag}=`);
   }
   const isRepeated = /\.\.[>\]]$/.test(command.command);
-  const argument = offers[args.length] ?? (isRepeated ? offers.at(-1) : undefined);
+  const declared = offers[args.length] ?? (isRepeated ? offers.at(-1) : undefined);
+  const argument = typeof declared === 'function' ? declared(args, given) : declared;
   if (dashes === '' && argument !== undefined) return offered(argument, current);
   // Offer flags if a dash was typed, or if the word is empty and there is no argument to suggest.
   if (isPastFlags || (dashes === '' && current !== '')) return NOTHING;
@@ -124,8 +122,16 @@ async function afterCommand(
   return beginningWith(current, flags);
 }
 
+/** The completions of all flags with this placeholder. */
+const OFFERS_BY_VALUE: Readonly<Record<string, Offer>> = {
+  'key=regexp': 'tags',
+  'key=value': 'tags',
+  'option=value': 'recipe-options',
+};
+
 function offerOf(flag: Flag | undefined): Offer | undefined {
-  return flag?.type === 'boolean' ? ['true', 'false'] : flag?.offer;
+  if (flag?.type === 'boolean') return ['true', 'false'];
+  return flag?.offer ?? OFFERS_BY_VALUE[flag?.value ?? ''];
 }
 
 async function valuesOf(
@@ -152,77 +158,4 @@ async function valuesOf(
 function beginningWith(typed: string, candidates: readonly Candidate[], start = ''): Completion {
   const fitting = candidates.filter(({ word }) => word.startsWith(typed));
   return { type: 'words', candidates: fitting.map(({ word, doc }) => ({ word: start + word, doc })) };
-}
-
-export interface Candidate {
-  readonly word: string;
-  readonly doc: string;
-}
-
-export type Sources = Readonly<
-  Record<SourceName, (given: readonly GivenFlag[]) => Promise<readonly Candidate[]>>
->;
-
-const ANSWER_MS = 500;
-/**
- * Matches names that are safe to offer as completions. Peers choose their own names, so a name may contain shell
- * metacharacters.
- */
-const SAFE = /^[A-Za-z0-9_.@+][A-Za-z0-9_.@+-]*$/;
-
-/**
- * Looks up names in the configuration directory, in the package, or on an agent. The agent is selected by the flags
- * that the user has typed so far.
- */
-function sourcesOf(context: CommandContext): Sources {
-  return {
-    interfaces: async () => Object.keys(networkInterfaces()).map((word) => ({ word, doc: '' })),
-    installed: async (given) => {
-      const { installedIn } = await import('../../../recipes/record.ts');
-      const directory = given.find(({ name }) => name === 'config-dir')?.value ?? DEFAULT_CONFIG_DIR;
-      return installedIn(directory).map(({ name, target }) => ({ word: name, doc: target }));
-    },
-    jobs: (given) =>
-      asked(given, context, async (client) => {
-        const { jobs, runs } = await client.call('jobs');
-        const names = new Set([...jobs.map(({ name }) => name), ...runs.map(({ job }) => job)]);
-        return [...names].map((word) => ({ word, doc: '' }));
-      }),
-    members: (given) =>
-      asked(given, context, async (client) =>
-        (await client.members()).map(({ name, status }) => ({ word: name, doc: status })),
-      ),
-    recipes: async () => {
-      const { findRecipe, recipeNames } = await import('../../../recipes/find.ts');
-      const folder = recipeDirectory();
-      return recipeNames(folder).map((word) => ({ word, doc: findRecipe(folder, word).summary }));
-    },
-    renderers: (given) =>
-      asked(given, context, async (client) =>
-        (await client.renderers()).map(({ name }) => ({ word: name, doc: '' })),
-      ),
-    runs: (given) =>
-      asked(given, context, async (client) =>
-        (await client.call('jobs')).runs.map(({ id, job, state }) => ({ word: id, doc: `${job}: ${state}` })),
-      ),
-    services: (given) =>
-      asked(given, context, async (client) =>
-        (await client.call('services', { brief: true })).services.map(({ name }) => ({
-          word: name,
-          doc: '',
-        })),
-      ),
-  };
-}
-
-async function asked(
-  given: readonly GivenFlag[],
-  context: CommandContext,
-  ask: (client: AgentClient) => Promise<readonly Candidate[]>,
-): Promise<readonly Candidate[]> {
-  const last = (flag: string): string => given.find(({ name }) => name === flag)?.value ?? '';
-  const rpc = { 'rpc-addr': last('rpc-addr'), 'rpc-auth': last('rpc-auth') };
-  const answer = context.connect(rpc).then(ask);
-  const all = (await within(ANSWER_MS, answer).catch(() => [])) ?? [];
-  return all.filter(({ word }) => SAFE.test(word));
 }

@@ -19,7 +19,7 @@ export function completionScript(shell: Shell, names: readonly string[]): string
 function bash(names: readonly string[]): string {
   return `# Completion for bash: save it as /etc/bash_completion.d/${names[0]}, or source it in ~/.bashrc.
 _reeve_complete() {
-  local current=\${COMP_WORDS[COMP_CWORD]} line full prefix
+  local current=\${COMP_WORDS[COMP_CWORD]} line full prefix typed= at
   local -a words=("\${COMP_WORDS[@]:1:COMP_CWORD}")
   local -a found=()
   COMPREPLY=()
@@ -39,9 +39,14 @@ _reeve_complete() {
       ;;
     *)
       # Readline replaces only what follows the last break.
+      for ((at = COMP_CWORD; at > 0; at--)); do
+        typed=\${COMP_WORDS[at]}$typed
+        [[ \${COMP_WORDS[at]} == = || \${COMP_WORDS[at - 1]} == = ]] || break
+      done
+      prefix=
+      [[ $COMP_WORDBREAKS == *=* ]] && prefix=\${typed%"\${typed##*=}"}
       for full in "\${found[@]}"; do
-        prefix=
-        [[ $COMP_WORDBREAKS == *=* && $full == *=* ]] && prefix=\${full%%=*}=
+        [[ $full == *= ]] && compopt -o nospace 2>/dev/null
         COMPREPLY+=("\${full#"$prefix"}")
       done
       ;;

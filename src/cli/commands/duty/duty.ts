@@ -8,7 +8,7 @@ import { dutiesText } from './text.ts';
 
 export const command = defineCommand({
   command: 'duty [action] [name] [member]',
-  offers: [['list', 'move']],
+  offers: [['list', 'move'], ([action]) => (action === 'move' ? 'duties' : undefined), 'members'],
   examples: [
     ['', 'List duties with their owners and candidates'],
     ['move vip', 'Move the duty vip to this member'],

@@ -26,6 +26,7 @@ const MAX_RECONNECT_MS = 3_000;
  */
 export const command = defineCommand({
   command: 'run-if-owner <duty> -- <command..>',
+  offers: ['duties', []],
   examples: [
     ['nightly -- /usr/local/bin/report --all', 'Use in the crontab of every candidate host'],
     ['-else=3 nightly -- ./report', 'Exit 3 if another member owns the duty'],

@@ -5,6 +5,7 @@ import {
   handlerLabels,
   moduleOf,
   noCatchUpText,
+  type OutcomeRecord,
   type RunRecord,
 } from '../../../api/handlers.ts';
 import * as s from '../../../api/schema.ts';
@@ -23,6 +24,12 @@ const MIN_COMMAND_WIDTH = 20;
 const SECOND = 1_000;
 const MEMBER_EVENT = s.object({ members: s.list(s.object({ name: s.text })), catch_up: s.or(s.flag, false) });
 
+const NO_HANDLERS = [
+  "This agent has no handlers. To declare one, save this as /etc/reeve/handlers.json, and run 'reeve reload':",
+  '  { "handlers": { "hello": { "events": ["user:hello"], "run": "echo hello" } } }',
+  "To try it, run 'reeve event hello', and then 'reeve handlers log hello'.",
+].join('\n');
+
 export interface TextOptions {
   readonly paint: Palette;
   /** Terminal width in cells. */
@@ -32,7 +39,7 @@ export interface TextOptions {
 }
 
 export function handlersText(handlers: readonly HandlerRecord[], options: TextOptions): string {
-  if (handlers.length === 0) return 'This agent has no handlers.';
+  if (handlers.length === 0) return NO_HANDLERS;
   const { paint, width } = options;
   const head = ['NAME', 'KIND', 'STATE', 'RUNS', 'FAILED', 'QUEUED', 'DROPPED', 'LAST RUN', 'COMMAND'];
   const rows = handlers.map((handler) => [
@@ -119,7 +126,7 @@ export function ageText(ms: number): string {
   return `${Math.floor(seconds / 86_400)}d`;
 }
 
-export function runsText(runs: readonly RunRecord[], { paint, now }: TextOptions): string {
+export function runsText(runs: readonly RunRecord[], { paint, now }: Omit<TextOptions, 'width'>): string {
   if (runs.length === 0) return 'No runs recorded.';
   return runs.map((run) => runText(run, paint, now)).join('\n\n');
 }
@@ -167,6 +174,12 @@ function membersText({ content = '' }: RunRecord): string {
   const event = s.parse(MEMBER_EVENT, jsonIn(content));
   if (event === undefined) return '';
   return `: ${listed(event.members.map(({ name }) => name))}${event.catch_up ? ' (catch-up)' : ''}`;
+}
+
+export function outcomeText({ ok, exit, stdout, stderr }: OutcomeRecord, paint: Palette): string {
+  const head = ok ? paint.green('ok') : paint.red('failed');
+  const lines = [...outputLines('stdout', stdout, paint), ...outputLines('stderr', stderr, paint)];
+  return [exit === '' ? head : `${head}: ${exit}`, ...lines].join('\n');
 }
 
 /** Prefixes each line of output with the stream's name. */

@@ -29,7 +29,7 @@ export const command = defineCommand({
   ],
   describe: [
     'Lists the members of the cluster, including those that have failed, stopped or left. A stopped member has the status left. Each filter is a regular expression that must match the whole name, status or tag value; use (a|b) for alternatives.',
-    "On a terminal, the output is a table that also shows when each status changed and which member reported the change; 'reeve why NAME' gives details. The table omits reeve's internal tags for services and duties, unless you add -detailed. Set NO_COLOR to disable colours. In a pipe or file, the output is Serf's plain columns: name, address, status, tags. As in Serf, it can omit members that have been absent since this agent started.",
+    "On a terminal, the output is a table that also shows when each status changed and which member reported the change; 'reeve why NAME' gives details. The table omits reeve's internal tags, unless you add -detailed. Set NO_COLOR to disable colours. In a pipe or file, the output is Serf's plain columns: name, address, status, tags. As in Serf, it can omit members that have been absent since this agent started.",
   ].join('\n\n'),
   stray: 'ignored',
   builder: {
@@ -138,7 +138,7 @@ function show(
   { out, screen, program }: CommandContext,
 ): void {
   if (!screen.interactive) {
-    out.line(membersText(members, detailed));
+    out.line(membersText(members, detailed, program === 'serf'));
     return;
   }
   const paint = palette(screen.colours);

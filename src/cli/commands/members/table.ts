@@ -3,6 +3,7 @@
 import { outOfService } from '../../../api/service.ts';
 import { isInternalTag } from '../../../api/services.ts';
 import { hostPort, ipText } from '../../../base/address.ts';
+import { escapeLineForTerminal } from '../../../base/terminal-escape.ts';
 import { plural } from '../../../base/text.ts';
 import { wrapWords } from '../../../base/wrap.ts';
 import { isStopped } from '../../../events/absence.ts';
@@ -11,9 +12,13 @@ import { type Json, sortedByBytes } from '../../format.ts';
 import { BELOW, fitColumns, nextColumnAt, serfTable, tableLines } from '../../layout.ts';
 import { cells, clip, fill, type Paint, type Palette, printable } from '../../style.ts';
 
-/** Formats the members exactly as Serf does. */
-export function membersText(members: readonly MemberInfo[], detailed: boolean): string {
-  return serfTable(members.map((member) => plainRow(member, detailed))).trim();
+/**
+ * Formats the members as Serf does. A pipe may end on a terminal, so control characters are escaped.
+ * @param isVerbatim true under the name `serf`, whose scripts get Serf's bytes
+ */
+export function membersText(members: readonly MemberInfo[], detailed: boolean, isVerbatim = false): string {
+  const rows = members.map((member) => plainRow(member, detailed));
+  return serfTable(isVerbatim ? rows : rows.map((row) => row.map(escapeLineForTerminal))).trim();
 }
 
 function plainRow(member: MemberInfo, detailed: boolean): string[] {
@@ -28,7 +33,8 @@ function versionCells({ delegateCur, delegateMin, delegateMax, agent }: MemberIn
 }
 
 function tagWords(member: MemberInfo, hidesInternalTags = false): string[] {
-  const isShown = ([key]: readonly [string, string]): boolean => !(hidesInternalTags && isInternalTag(key));
+  const isOurs = (key: string): boolean => isInternalTag(key) || key.startsWith('reeve.');
+  const isShown = ([key]: readonly [string, string]): boolean => !(hidesInternalTags && isOurs(key));
   return sortedByBytes(member.tags)
     .filter(isShown)
     .map(([key, value]) => `${key}=${value}`);

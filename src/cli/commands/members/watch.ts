@@ -140,7 +140,7 @@ function viewFor(request: WatchRequest, context: CommandContext, quit: () => voi
       const text =
         request.format === 'json'
           ? compactJson(snapshot(members, lost))
-          : membersText(members, request.detailed);
+          : membersText(members, request.detailed, context.program === 'serf');
       // Print only changes. Otherwise, each poll would print the same member list or the same connection error again,
       // once per second.
       const key = `${lost ?? ''}\n${text}`;

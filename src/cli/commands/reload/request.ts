@@ -55,14 +55,23 @@ export async function requestReload(
 }
 
 export function showReload(record: ReloadRecord, context: CommandContext): void {
-  const { out, program } = context;
-  const { applied, needs_restart: keys, warnings } = record;
-  for (const warning of warnings)
-    out.error(layOut(partsOf(`Warning: ${warning.replace(/^Warning: /, '')}`), isForPerson(context)));
-  out.line(`Configuration reloaded: ${applied.length === 0 ? 'no key' : applied.join(', ')} changed`);
-  for (const note of record.notes ?? []) out.line(note);
-  if (keys.length === 0) return;
-  const how = record.needs_stop ? '' : ` ('${program} restart')`;
-  out.line(`These keys take effect only after a restart${how}: ${keys.join(', ')}`);
-  if (record.needs_stop) out.line(`The member's name or address changes, so ${STOP_AND_START}`);
+  for (const warning of warningsOf(record)) context.out.error(layOut(partsOf(warning), isForPerson(context)));
+  for (const line of reloadLines(record, context.program)) context.out.line(line);
+}
+
+export function warningsOf({ warnings }: ReloadRecord): string[] {
+  return warnings.map((warning) => `Warning: ${warning.replace(/^Warning: /, '')}`);
+}
+
+export function reloadLines(record: ReloadRecord, program: string): string[] {
+  const { applied, needs_restart: keys, needs_stop: needsStop, notes = [] } = record;
+  const lines = [
+    `Configuration reloaded: ${applied.length === 0 ? 'no key' : applied.join(', ')} changed`,
+    ...notes,
+  ];
+  if (keys.length === 0) return lines;
+  const how = needsStop ? '' : ` ('${program} restart')`;
+  lines.push(`These keys take effect only after a restart${how}: ${keys.join(', ')}`);
+  if (needsStop) lines.push(`The member's name or address changes, so ${STOP_AND_START}`);
+  return lines;
 }

@@ -52,6 +52,7 @@ const FLAGS = {
   setting: {
     type: 'array',
     value: 'key=value',
+    offer: [],
     describe:
       'With -members: a cluster setting that the template receives. Repeat the flag for each setting.',
   },

@@ -68,6 +68,36 @@ describe('completion candidates', () => {
     expect(await offered('query -node web1 -node ', MEMBERS)).toEqual(['web1', 'db1']);
   });
 
+  it.each([
+    ['handlers log ', ['purge', 'notify.sh']],
+    ['handlers dismiss ', ['flush', 'sent']],
+    ['handlers dismiss -all p', ['purge']],
+    ['handlers rerun purge -lost=f', ['-lost=flush']],
+    ['event s', ['sent']],
+    ['duty move ', ['vip']],
+    ['run-if-owner ', ['vip']],
+    ['diff -tag ', ['role=web']],
+    ['members -tag=role=w', ['-tag=role=web']],
+    ['recipe add haproxy -set rel', ['reload=', 'reload_interval=']],
+    ['recipe add nonsense -set ', []],
+  ])('for %j include the names of this cluster', async (line, words) => {
+    const replies: Record<string, object> = {
+      handlers: [
+        { name: 'purge', kind: 'classic' },
+        { name: 'user=/opt/notify.sh s3cret', kind: 'script' },
+      ],
+      history: { entries: [{ name: 'sent' }, { name: '$(x)' }] },
+      'event-names': { names: ['flush'] },
+      duties: { duties: [{ name: 'vip' }] },
+    };
+    const tags = new Map(Object.entries({ role: 'web', 'reeve.jobs': 'x', odd: 'a b' }));
+    const client = {
+      call: async (name: string) => replies[name] as never,
+      members: async () => [member('web1', { tags })],
+    };
+    expect(await offered(line, { client })).toEqual(words);
+  });
+
   it('include a one-sentence description for zsh and fish', async () => {
     const { stdout } = await run(['completion', 'zsh', '--', 'force-leave', ''], MEMBERS);
     expect(stdout).toBe('web1\talive\ndb1\tfailed\n');
@@ -131,8 +161,7 @@ describe('the scripts', () => {
     [['bash', 'x'], 'Unexpected argument: x'],
   ])('%j is a usage error', async (words, message) => {
     const { code, stdout, stderr } = await run(['completion', ...words]);
-    expect([code, stderr]).toEqual([1, `${message}\n`]);
-    expect(stdout).toContain('Usage: reeve completion <shell>');
+    expect([code, stdout, stderr.split('\n')[0]]).toEqual([1, '', message]);
   });
 });
 

@@ -56,6 +56,7 @@ export class FakeAgent {
     call: (async (name: string, request: Readonly<Record<string, unknown>>) => {
       this.calls.push({ name, request });
       if (name === 'job-targets') return { id: ID, now: NOW, targets: this.candidates, absent: this.absent };
+      if (name === 'on-members') return { answers: [], remaining: [] };
       if (name === 'job-output') {
         const output = this.outputs.get(String(request['node']));
         if (output === undefined) throw new CodedError('ERR_RPC_REMOTE', 'the target is unreachable');

@@ -135,7 +135,7 @@ describe('the plan of job run', () => {
     const { code, stdout } = await job(['run', '-dry-run', '-batch=2', 'deploy', 'v 42'], agent);
     expect(stdout).toContain("Dry run: deploy 'v 42' on 3 targets, one canary and then 2 at a time");
     expect(stdout).toContain('db    unreachable: the member has failed\nweb1  run (canary)\nweb2  run\n');
-    expect([code, agent.calls.map(({ name }) => name)]).toEqual([0, ['job-targets']]);
+    expect([code, agent.calls.map(({ name }) => name)]).toEqual([0, ['job-targets', 'on-members']]);
   });
 
   it.each([
