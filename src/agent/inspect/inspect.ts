@@ -1,10 +1,11 @@
 import { resolve } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
+import { type CodedError, messageOf } from '../../base/errors.ts';
 import { type Note, noteText } from '../../base/notes.ts';
 import { jobWarnings } from '../../features/jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../features/render/old-redis-recipe.ts';
 import { prepareRenderer } from '../../features/render/prepare.ts';
 import type { RendererSpec } from '../../features/render/spec.ts';
+import { codeOf } from '../../system/errors.ts';
 import { agentsAmong, processesHere } from '../../system/programs/local-agents.ts';
 import type { Environment } from '../../system/programs/run-program.ts';
 import type { AgentConfig } from '../config/config.ts';
@@ -26,7 +27,10 @@ import { unitProvidesKey } from './service-key.ts';
 import { startErrors } from './start-errors.ts';
 
 /** The result of inspecting a configuration. Errors are sorted by file and line. */
-export type Inspection = Omit<ReadConfiguration, 'error'>;
+export interface Inspection extends Omit<ReadConfiguration, 'error'> {
+  /** The broken modules and templates. An agent starts despite them, but refuses a reload. */
+  readonly reloadFaults: readonly Diagnostic[];
+}
 
 /**
  * Reads a configuration as `reeve run` would. Also reads the files that an agent would read at a later stage, such as
@@ -41,10 +45,9 @@ export async function inspectSources(
     agentsAmong(processesHere(), resolve(directory)).length > 0;
   const read = await readConfiguration(flags, env, host, { isLoaded });
   const { config, files } = read;
-  const later = config
-    ? [...startDiagnostics(config), ...(await moduleSyntaxErrors(config)).map(diagnosticOf)]
-    : [];
-  const found = [...read.faults, ...later];
+  const found = [...read.faults, ...(config === undefined ? [] : startDiagnostics(config))];
+  const templates = await templateErrors(config?.renderers ?? []);
+  const modules = config === undefined ? [] : await moduleSyntaxErrors(config);
   const diagnostics = found.filter((diagnostic) => !isSuppliedByUnit(diagnostic));
   const isAgentUser = !files.some(({ path }) => isServiceFile(path));
   const notes = [
@@ -56,12 +59,13 @@ export async function inspectSources(
       CONFIG_TABLE,
       files.map(({ read }) => ('error' in read ? (read.partial ?? []) : read.layer)),
     ),
-    ...(await templateNotes(config?.renderers ?? [])),
+    ...templates.unreadable.map(messageOf),
     ...oldRedisRecipeProblems(config?.renderers ?? []).map(({ text, next }) => `${text}; ${next}`),
     ...(config ? await programWarnings(config, { env, isAgent: false, isAgentUser }) : []),
     ...(config?.jobs ?? []).flatMap((job) => jobWarnings(job, new Date())),
   ];
-  return { ...read, faults: byFile(diagnostics, files), notes };
+  const reloadFaults = [...modules, ...templates.invalid].map(diagnosticOf);
+  return { ...read, faults: byFile(diagnostics, files), reloadFaults, notes };
 }
 
 /** Omits the warnings about open gossip if the service is closed, or gets a key from its unit. */
@@ -91,13 +95,18 @@ function ignoredInputNotes({ path, text, read }: SourceFile): readonly string[] 
   return ignoredInputIn(text).map((found) => `${path}:${lineAt(found.offset)}: ${found.text}`);
 }
 
-/**
- * Returns warnings about unusable templates. The agent still starts, but does not write the target files of those
- * templates.
- */
-async function templateNotes(specs: readonly RendererSpec[]): Promise<readonly string[]> {
+/** An unreadable template may still be installed, or be readable by the agent's user. */
+async function templateErrors(
+  specs: readonly RendererSpec[],
+): Promise<Readonly<Record<'invalid' | 'unreadable', readonly CodedError[]>>> {
   const results = await Promise.allSettled(specs.map(prepareRenderer));
-  return results.flatMap((result) => (result.status === 'rejected' ? [messageOf(result.reason)] : []));
+  const errors: CodedError[] = results.flatMap((result) =>
+    result.status === 'rejected' ? [result.reason] : [],
+  );
+  const { invalid = [], unreadable = [] } = Object.groupBy(errors, ({ cause }) =>
+    codeOf(cause) === 'ERR_TEMPLATE' ? 'invalid' : 'unreadable',
+  );
+  return { invalid, unreadable };
 }
 
 /** Sorts errors by file, then by line. Errors without a file come last. */

@@ -44,8 +44,7 @@ export const command = defineCommand({
   handler: async ({ _: paths, ...flags }, context, given) => {
     const run = configArguments(given, paths, FLAGS, context);
     const inspection = await inspectSources(run, context.env, systemHost);
-    // An agent starts despite a broken module.
-    if (inspection.faults.some(({ code }) => code !== 'ERR_HANDLER_MODULE')) {
+    if (inspection.faults.length > 0) {
       showDiagnostics(inspection, context);
       return EXIT.error;
     }
