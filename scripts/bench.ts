@@ -147,6 +147,11 @@ const BENCHMARKS = {
     file: 'test/bench/rolling.ts',
     needsBuild: true,
   },
+  serving: {
+    summary: "A deploy's duration compared with 3.0.0, and the balancer's probes for up to 400 hosts",
+    file: 'test/bench/serving.ts',
+    needsBuild: true,
+  },
   dns: {
     summary: 'DNS throughput and the time until answers change, compared with dnsmasq and Consul',
     file: 'test/bench/dns/main.ts',

@@ -45,4 +45,13 @@ export interface CheckSelection {
   readonly units?: readonly string[] | undefined;
   /** The ports that must be open, if the host has no checks and the job lists none. */
   readonly ports?: readonly number[] | undefined;
+  /** True if the balancers that could use the host before its drain must reach it again. */
+  readonly needsPools?: boolean;
+}
+
+export interface ReturnRules extends CheckSelection {
+  /** How long a balancer that could use the host before the job may fail to do so. */
+  readonly checksTimeoutMs: number;
+  /** The run that drains the host again after such a failure. */
+  readonly run: { readonly id: string; readonly job: string };
 }

@@ -1,4 +1,6 @@
-import type { Baseline, CheckSelection, DrainPeers, RunningPrograms } from '../api/drain.ts';
+import type { Baseline, CheckSelection, DrainPeers, ReturnRules, RunningPrograms } from '../api/drain.ts';
+import type { ChecksReport } from '../api/releases.ts';
+import type { SpareAnswer, SpareQuestion } from '../api/serving.ts';
 import type { Millis } from '../base/machine.ts';
 import type { Unsaved } from '../system/platform/writer.ts';
 
@@ -46,6 +48,23 @@ export interface DrainOptions extends WaitOptions {
   readonly sparesVoters?: boolean;
 }
 
+/** What this host's balancers have said about it. */
+export interface ServingView {
+  /** Adds their answers to the result of the selected checks. */
+  combine(own: ChecksReport, selection: CheckSelection): ChecksReport;
+  /** Describes each of this host's pools in which a server gets requests without declaring the job. */
+  otherServers(job: string): readonly string[];
+}
+
+/** Asks this host's balancers whether it is serving. No method rejects, or takes much longer than 2 s. */
+export interface ServingService {
+  /** @param maxAgeMs a probe that has begun longer ago does not count */
+  view(jobs: readonly string[], maxAgeMs?: Millis): Promise<ServingView>;
+  /** The latest answers, unless they are old. */
+  readonly lastView: ServingView;
+  askSpare(question: SpareQuestion): Promise<SpareAnswer>;
+}
+
 /** Takes this host out of service for a job, and returns the host to service afterwards. */
 export interface DrainService {
   /**
@@ -80,9 +99,10 @@ export interface DrainService {
   awaitDrained(peers: DrainPeers, options: DrainOptions): Promise<RunningPrograms>;
   /**
    * Resolves when the balancers have put this host back in service. Resolves with a note for the operator if the host
-   * stays in maintenance mode. Rejects with `ERR_DRAIN`.
+   * stays in maintenance mode. Rejects with `ERR_DRAIN`, or with `ERR_JOB_CHECKS` if a balancer can no longer use the host.
+   * The host is then drained again.
    */
-  awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined>;
+  awaitReturned(peers: DrainPeers, options: WaitOptions & ReturnRules): Promise<string | undefined>;
   /**
    * Probes the checks, and resolves when the selected ones pass. Earlier results do not count. Resolves with a note
    * for the operator if no check is selected. Rejects with `ERR_JOB_CHECKS`.

@@ -3,7 +3,7 @@ import { modulesOf, productSources, type Source } from './source.ts';
 
 /** The code that the simulator runs. It must reach time, randomness, the network and the disk only through the platform. */
 const SIMULATED =
-  /^src\/(?:features\/(?:duties|jobs|settings|services|maintenance|checks)|feature-api|runtime\/catalog|system\/platform)\b/;
+  /^src\/(?:features\/(?:drain|duties|jobs|settings|services|maintenance|checks)|feature-api|runtime\/catalog|system\/platform)\b/;
 /** The scripts and probes, which the simulator replaces, and code that only commands run. */
 const REAL =
   /^src\/features\/(?:checks\/probes\/|jobs\/(?:inspect\/|signing\/|target\/unit\/|target\/(?:scripts|system|host-identity)\.ts))/;

@@ -1,4 +1,4 @@
-import type { Baseline, CheckSelection, DrainPeers, RunningPrograms } from '../../api/drain.ts';
+import type { Baseline, CheckSelection, DrainPeers, ReturnRules, RunningPrograms } from '../../api/drain.ts';
 import { LEGACY_DRAIN_WAIT_MS } from '../../api/drain.ts';
 import type { DutyAvailability } from '../../api/duties.ts';
 import { lostMajority } from '../../api/voters.ts';
@@ -21,12 +21,15 @@ import { type Confirmations, collectConfirmations } from './confirmations.ts';
 import type { SendDrainRequest } from './messages.ts';
 import { pollUntilClear } from './poll.ts';
 import { type ProgramSources, runningPrograms, watchPrograms } from './running-programs.ts';
+import type { OwnServing } from './serving/own-serving.ts';
 import { Survey } from './survey.ts';
 
 /** How often `awaitChecks` reads the results of the checks. */
 const CHECKS_POLL_MS = 50;
 /** A program must be running in two polls in a row, because it may exit right after its start. */
 const PROGRAMS_POLL_MS = 500;
+/** The maximum time to wait until the balancers list a host again. */
+const MAX_RELISTING_MS = 30_000;
 const DUTIES_POLL_MS = 200;
 /** Long enough for a voter that has just started, and abstains for 10 s. */
 const MAX_VOTERS_WAIT_MS = 20_000;
@@ -49,6 +52,7 @@ const KEPT_FOR_CATCH_UP =
 export interface DrainerParts extends ProgramSources {
   readonly clock: Clock;
   readonly self: string;
+  readonly serving: Pick<OwnServing, 'record' | 'completeRecord' | 'awaitReachable' | 'awaitUsed' | 'settle'>;
   readonly send: SendDrainRequest;
   readonly members: () => readonly MemberInfo[];
   /** Includes the members that this host has not seen since its restart. */
@@ -109,7 +113,8 @@ export class Drainer implements DrainService {
   }
 
   async enter(runId: string, job: string): Promise<void> {
-    const { clock, maintenance } = this.#parts;
+    const { clock, maintenance, serving } = this.#parts;
+    await serving.record(maintenance.isKeptByJob);
     const unsaved = await awaitSave(clock, maintenance.beginForJob(reasonOf(runId, job)));
     if (unsaved === undefined) return;
     throw new CodedError(
@@ -138,6 +143,7 @@ export class Drainer implements DrainService {
     if (missing !== undefined) {
       throw new CodedError('ERR_DRAIN', `the drain was ${failure} by ${missing}`);
     }
+    await this.#parts.serving.completeRecord();
     await this.#awaitHandovers(beganAt, { ...options, duties });
     const leftMs = Math.max(0, beganAt + options.timeoutMs - clock.now());
     const legacyMs = peers.legacy || hasLegacy ? LEGACY_DRAIN_WAIT_MS - (clock.now() - beganAt) : 0;
@@ -160,18 +166,42 @@ export class Drainer implements DrainService {
     return programs;
   }
 
-  async awaitReturned(peers: DrainPeers, options: WaitOptions): Promise<string | undefined> {
+  async awaitReturned(peers: DrainPeers, options: WaitOptions & ReturnRules): Promise<string | undefined> {
+    const { clock, maintenance, maintenanceTag, serving } = this.#parts;
     // If this host stays in maintenance mode, the balancers have nothing to apply.
-    if (this.#parts.maintenanceTag() !== '') return this.isDrained ? KEPT_FOR_CATCH_UP : KEPT_BY_OPERATOR;
-    const { missing, warning } = await this.#confirm(peers, this.#parts.maintenanceTag, options);
-    if (missing === undefined) return warning;
+    if (maintenanceTag() !== '') {
+      serving.settle();
+      return this.isDrained ? KEPT_FOR_CATCH_UP : KEPT_BY_OPERATOR;
+    }
+    const endsAt = clock.now() + options.timeoutMs;
+    const timeoutMs = Math.min(options.timeoutMs, MAX_RELISTING_MS);
+    const { missing, warning } = await this.#confirm(peers, maintenanceTag, { ...options, timeoutMs });
+    if (missing !== undefined) {
+      const text = `the return to service was not confirmed within ${formatDuration(timeoutMs)} by ${missing}`;
+      throw new CodedError('ERR_DRAIN', text);
+    }
+    const rest = { ...options, timeoutMs: Math.max(0, endsAt - clock.now()) };
+    const { text, isLost } = await serving.awaitUsed(rest, options.checksTimeoutMs);
+    if (!isLost) return joined(warning, text);
+    await awaitSave(clock, maintenance.beginForJob(reasonOf(options.run.id, options.run.job)));
+    throw new CodedError('ERR_JOB_CHECKS', `after its return to service, ${text}`);
+  }
+
+  async awaitChecks(options: WaitOptions & CheckSelection): Promise<string | undefined> {
+    const { clock, serving } = this.#parts;
+    const endsAt = clock.now() + options.timeoutMs;
+    const note = await this.#awaitOwnChecks(options);
+    if (!options.needsPools) return note;
+    const rest = { ...options, timeoutMs: Math.max(0, endsAt - clock.now()) };
+    const { text, isLost } = await serving.awaitReachable(rest);
+    if (!isLost) return joined(note, text);
     throw new CodedError(
-      'ERR_DRAIN',
-      `the return to service was not confirmed within ${formatDuration(options.timeoutMs)} by ${missing}`,
+      'ERR_JOB_CHECKS',
+      `${formatDuration(options.timeoutMs)} after the job, ${text}; if that is intended, give the job "checks": [], or the renderer "probe": "off"`,
     );
   }
 
-  async awaitChecks({
+  async #awaitOwnChecks({
     listed,
     excused = [],
     units = [],
@@ -269,3 +299,6 @@ export class Drainer implements DrainService {
 
 /** The run ID comes first, because the maintenance tag has room only for the start of the reason. */
 const reasonOf = (runId: string, job: string): string => `run ${runId} of job ${job}`;
+
+const joined = (...notes: readonly (string | undefined)[]): string | undefined =>
+  notes.filter(Boolean).join('; ') || undefined;

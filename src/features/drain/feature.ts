@@ -5,10 +5,12 @@ import type { MemberInfo } from '../../events/event.ts';
 import type { DrainService } from '../../feature-api/drain.ts';
 import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
+import type { Pool } from '../../feature-api/pools.ts';
 import type { HostNetwork } from '../../system/host-network.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 import { askEach } from '../../system/platform/ask.ts';
 import { within } from '../../system/platform/clock.ts';
+import type { Requests } from '../../system/platform/topics.ts';
 import { type Balancer, mayList } from '../../view-policy/balancer.ts';
 import { viewFilter } from '../../view-policy/view.ts';
 import { confirmReply, type LocalBalancers, surveyReply } from './answers.ts';
@@ -17,6 +19,7 @@ import { EndedHolds, keptNotes, keptReply } from './holds.ts';
 import { knownBalancers } from './known-balancers.ts';
 import { awaitDuties, awaitMaintenance } from './maint-wait.ts';
 import { DRAIN_MESSAGES } from './messages.ts';
+import { type ServingSources, servingParts } from './serving/feature.ts';
 import { drainForShutdown, returnAfterBoot, type ShutdownParts } from './shutdown.ts';
 
 /** How long a reply waits for the state of the balancers' units. */
@@ -37,6 +40,8 @@ interface DrainConfig {
 }
 
 interface CheckedBalancer extends Balancer {
+  /** Reads the servers from the balancer's file. */
+  pools?(): Promise<readonly Pool[]>;
   /** Returns the port to which the balancer sends the member's requests, unless the member itself chooses that port. */
   fixedPort?(member: MemberInfo): number | undefined;
   /** Resolves with the reason why only an operator can drain the member, if any. It is called before `unapplied`. */
@@ -50,35 +55,33 @@ interface CheckedBalancer extends Balancer {
   ): Promise<{ readonly warnings: readonly string[]; readonly refusal?: string | undefined }>;
 }
 
-export interface DrainSources extends Pick<DrainerParts, 'checks' | 'duties' | 'balancerUnits'> {
+export interface DrainSources extends Pick<DrainerParts, 'duties' | 'balancerUnits'> {
+  readonly checks: DrainerParts['checks'] & ServingSources['checks'];
   readonly maintenance: DrainerParts['maintenance'] & ShutdownParts['maintenance'];
   /** Returns the renderers and state handlers on this member whose results depend on maintenance mode. */
   readonly balancers: () => readonly CheckedBalancer[];
   readonly network: HostNetwork;
+  readonly declares: ServingSources['declares'];
 }
 
 /** Answers the drain requests of other members, and drains this host for a job, an operator or a shutdown. */
 export function drainFeature(host: FeatureHost<DrainConfig>, sources: DrainSources) {
-  const { cluster, clock, config, tags } = host;
+  const { config } = host;
   const requests = serveRequests(host, sources);
   const stopped = new AbortController();
-  const parts: DrainerParts & ShutdownParts = {
-    signal: stopped.signal,
+  const ownBalancer = (): string[] =>
+    sources.balancers().some(({ isRenderer }) => isRenderer) ? [host.nodeName] : [];
+  const serving = servingParts(host, {
     ...sources,
-    listeningPorts: () => sources.network.listeningPorts(),
-    clock,
-    self: host.nodeName,
-    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) => {
-      const extra = topic === 'drain-confirm' && {
-        addresses: sources.network.addresses().slice(0, MAX_ADDRESSES),
-      };
-      return requests.ask(member, topic, { ...message, ...extra } as never, { timeoutMs, signal });
-    },
-    members: () => cluster.members(),
-    expectedBack: () => cluster.expectedBack(),
-    maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
-  };
-  const known = knownBalancers(host, parts, requests, sources.balancers);
+    pools: async () => (await Promise.all(sources.balancers().map((each) => each.pools?.() ?? []))).flat(),
+    balancers: (): string[] => [...known.listing(), ...ownBalancer()],
+    signal: stopped.signal,
+  });
+  const parts = { ...hostParts(host, sources, requests), serving: serving.own, signal: stopped.signal };
+  const known = knownBalancers(host, parts, requests, sources.balancers, {
+    portChecks: () => sources.checks.portChecks(),
+    onChecks: (member, checks) => serving.judge.learn(member, { checks }),
+  });
   let announced: Promise<void> | undefined;
   const feature = {
     operations: {
@@ -103,6 +106,8 @@ export function drainFeature(host: FeatureHost<DrainConfig>, sources: DrainSourc
         return result;
       },
     },
+    problems: () => serving.survey.problems(),
+    refreshProblems: serving.survey.refresh,
     onEvent: known.onEvent,
     reload: known.review,
     release() {
@@ -119,7 +124,34 @@ export function drainFeature(host: FeatureHost<DrainConfig>, sources: DrainSourc
     void returnAfterBoot(parts);
     known.review();
   };
-  return { ...feature, service, start };
+  return {
+    ...feature,
+    service,
+    start,
+    serving: serving.own,
+  };
+}
+
+function hostParts(
+  { cluster, clock, tags, nodeName }: FeatureHost<DrainConfig>,
+  sources: DrainSources,
+  requests: Requests<typeof DRAIN_MESSAGES>,
+): Omit<DrainerParts & ShutdownParts, 'serving' | 'signal'> {
+  return {
+    ...sources,
+    listeningPorts: () => sources.network.listeningPorts(),
+    clock,
+    self: nodeName,
+    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) => {
+      const extra = topic === 'drain-confirm' && {
+        addresses: sources.network.addresses().slice(0, MAX_ADDRESSES),
+      };
+      return requests.ask(member, topic, { ...message, ...extra } as never, { timeoutMs, signal });
+    },
+    members: () => cluster.members(),
+    expectedBack: () => cluster.expectedBack(),
+    maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
+  };
 }
 
 function serveRequests(host: FeatureHost<DrainConfig>, { balancers, network }: DrainSources) {

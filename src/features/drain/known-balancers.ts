@@ -1,9 +1,10 @@
+import type { PortCheck } from '../../api/serving.ts';
 import type { ClusterEvent, MemberInfo } from '../../events/event.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import type { Requests } from '../../system/platform/topics.ts';
 import { type Balancer, mayList, routesRequests } from '../../view-policy/balancer.ts';
 import type { DrainerParts } from './drainer.ts';
-import { Listings } from './listings.ts';
+import { type ListingParts, Listings } from './listings.ts';
 import type { DRAIN_MESSAGES } from './messages.ts';
 import { StoppedBalancers } from './stopped-balancers.ts';
 
@@ -18,20 +19,24 @@ export function knownBalancers(
   parts: DrainerParts & { readonly signal: AbortSignal },
   requests: Requests<typeof DRAIN_MESSAGES>,
   balancers: () => readonly Balancer[],
+  {
+    portChecks,
+    onChecks,
+  }: { readonly portChecks: () => readonly PortCheck[] } & Required<Pick<ListingParts, 'onChecks'>>,
 ) {
   const stopped = new StoppedBalancers(parts, host.stores);
   const routes = () => {
     const own = balancers();
     return (member: MemberInfo) => routesTo(host, own, member);
   };
-  const listings = new Listings({ ...parts, routes }, host.stores);
+  const listings = new Listings({ ...parts, routes, onChecks }, host.stores);
   requests.serve('drain-stopping', (from) => {
     if (!parts.signal.aborted) stopped.add(from);
     return {};
   });
   requests.serve('drain-listing', (from, { lists }) => {
     if (!parts.signal.aborted) listings.received(from, lists);
-    return {};
+    return lists ? { checks: portChecks() } : {};
   });
   const names = (): string[] => [...listings.balancers, ...stopped.names];
   requests.serve('drain-balancers', () => {
@@ -41,6 +46,8 @@ export function knownBalancers(
   });
   return {
     names,
+    /** The members that have reported that they send requests to this host. */
+    listing: (): readonly string[] => listings.balancers,
     /** Call this function at the start, and after each reload. */
     review: (): void => listings.review(parts.members().map(({ name }) => name)),
     onEvent(event: ClusterEvent): void {

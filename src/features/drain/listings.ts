@@ -1,6 +1,7 @@
 // A balancer whose agent crashes cannot say which hosts its proxy still serves. It therefore notifies each host in advance.
 
 import * as s from '../../api/schema.ts';
+import type { PortCheck } from '../../api/serving.ts';
 import { type Backoff, backoffMs } from '../../base/backoff.ts';
 import type { Millis } from '../../base/machine.ts';
 import { keepNewest } from '../../base/newest.ts';
@@ -25,6 +26,8 @@ export interface ListingParts extends Pick<DrainerParts, 'clock' | 'self' | 'sen
    * undefined if that is not known yet.
    */
   readonly routes: () => (member: MemberInfo) => boolean | undefined;
+  /** Receives the checks of a member that has confirmed a notice. */
+  readonly onChecks?: (member: string, checks: readonly PortCheck[]) => void;
   /** Aborts when the agent stops. */
   readonly signal: AbortSignal;
 }
@@ -167,6 +170,7 @@ export class Listings {
       onAnswer: (name, answer) => {
         if (answer.kind !== 'reply') return;
         unanswered.delete(name);
+        if (answer.reply.checks) this.#parts.onChecks?.(name, answer.reply.checks);
         if (lists) this.#notified.set(name, true);
         else this.#notified.delete(name);
       },

@@ -1,4 +1,5 @@
 import * as s from '../../api/schema.ts';
+import { PORT_CHECK } from '../../api/serving.ts';
 import type { Send } from '../../system/platform/ask.ts';
 
 /** The requests of a drain on the direct channel (docs/protocol/jobs.md 9). Every member answers them at once. */
@@ -33,7 +34,10 @@ export const DRAIN_MESSAGES = {
     reply: s.object({ isPending: s.flag, kept: s.list(s.object({ label: s.text, guard: s.text })) }),
   },
   /** A balancer notifies a member when it begins or ceases to select that member. Maintenance causes no notice. */
-  'drain-listing': { request: s.object({ lists: s.flag }), reply: s.object({}) },
+  'drain-listing': {
+    request: s.object({ lists: s.flag }),
+    reply: s.object({ checks: s.optional(s.list(PORT_CHECK)) }),
+  },
   /** A coordinator that misses a member asks a target for the balancers that have reported that they list it. */
   'drain-balancers': { request: s.object({}), reply: s.object({ balancers: s.texts }) },
   /** A balancer whose agent stops outside maintenance mode notifies each member that it still lists. */

@@ -23,7 +23,7 @@ const OPEN_CONNECTIONS_MS: Millis = 5_000;
 const REMOVAL_MS: Millis = 3_000;
 const POLL_MS: Millis = 100;
 
-export interface ShutdownParts extends Omit<DrainerParts, 'maintenance' | 'balancerUnits'> {
+export interface ShutdownParts extends Omit<DrainerParts, 'maintenance' | 'balancerUnits' | 'serving'> {
   readonly maintenance: {
     readonly record: Pick<MaintRecord, 'since'>;
     readonly isKeptByJob: boolean;

@@ -1,4 +1,4 @@
-import type { Clock } from './clock.ts';
+import { type Clock, sleep } from './clock.ts';
 
 /** Returns a function whose callers share one run of `work`, until `ms` after that run has ended. */
 export function throttled(
@@ -15,5 +15,33 @@ export function throttled(
       expiresAt = clock.now() + ms;
     });
     return run;
+  };
+}
+
+/**
+ * Returns a function whose callers share the next run of `work`, so that no result is older than its call.
+ * Runs do not overlap, and have a pause of `ms` between them.
+ */
+export function batched<T>(
+  clock: Pick<Clock, 'now' | 'after'>,
+  ms: number,
+  work: () => Promise<T>,
+): () => Promise<T> {
+  let running: Promise<unknown> = Promise.resolve();
+  let next: Promise<T> | undefined;
+  let freeAt = Number.NEGATIVE_INFINITY;
+  const run = async (): Promise<T> => {
+    await running;
+    if (clock.now() < freeAt) await sleep(clock, freeAt - clock.now());
+    next = undefined;
+    const result = work().finally(() => {
+      freeAt = clock.now() + ms;
+    });
+    running = result.catch(() => undefined);
+    return result;
+  };
+  return () => {
+    next ??= run();
+    return next;
   };
 }

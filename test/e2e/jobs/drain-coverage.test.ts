@@ -10,7 +10,12 @@ import { until } from '../../support/until.ts';
 
 const NET = '127.133.181';
 const folder = folderOfFile();
-const COMMANDS = { haproxy: '-set check=true -set reload=true', nginx: '-set reload=true' };
+/** No application listens here. */
+const NO_PROBE = '-set probe=off';
+const COMMANDS = {
+  haproxy: `-set check=true -set reload=true ${NO_PROBE}`,
+  nginx: `-set reload=true ${NO_PROBE}`,
+};
 let lb: Daemon;
 let web: Daemon;
 

@@ -2,6 +2,7 @@ import { GROUP_TRIAL } from '../agents/events/groups.ts';
 import { LOSS_TRIAL } from '../agents/events/losses.ts';
 import { tryCatchUp } from '../agents/jobs/catch-up/trial.ts';
 import { tryPromise } from '../agents/jobs/promise/trial.ts';
+import { tryServing } from '../agents/jobs/serving/trial.ts';
 import { PATCHING_TRIAL, tryJobs } from '../agents/jobs/trial.ts';
 import { tryAgents } from '../agents/trial.ts';
 import { WORKLOADS } from '../agents/workloads.ts';
@@ -19,7 +20,7 @@ import { tryLongAbsences } from '../scenarios/settings/trial.ts';
 const [from, count] = process.argv.slice(2).map(Number);
 if (from === undefined || count === undefined)
   throw new Error(
-    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | absence | patching | catch-up | promise | groups | losses | jobs INVARIANT | LEASE_VARIANT]',
+    'usage: find-failing-seed.ts FROM COUNT [random | settings | services | local-state | absence | patching | catch-up | promise | serving | groups | losses | jobs INVARIANT | LEASE_VARIANT]',
   );
 const scenarios = process.argv[4] ?? 'random';
 
@@ -36,6 +37,7 @@ async function firstViolation(
   if (scenarios === 'absence') return tryWorkloads('events', 'absence');
   if (scenarios === 'patching') return (await tryAgents(seed, PATCHING_TRIAL)).violation;
   if (scenarios === 'promise') return (await tryPromise(seed)).violation;
+  if (scenarios === 'serving') return (await tryServing(seed)).violation;
   if (scenarios === 'catch-up') return (await tryCatchUp(seed)).violation;
   if (scenarios === 'groups') return (await tryAgents(seed, GROUP_TRIAL)).violation;
   if (scenarios === 'losses') return (await tryAgents(seed, LOSS_TRIAL)).violation;

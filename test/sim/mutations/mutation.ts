@@ -23,6 +23,7 @@ export interface Mutation {
     | 'patching'
     | 'catch-up'
     | 'promise'
+    | 'serving'
     | 'groups'
     | 'losses';
   /** The invariant of the job simulation that must find the bug. The other invariants are not checked. */

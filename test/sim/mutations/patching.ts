@@ -19,7 +19,8 @@ export const PATCHING_MUTATIONS: readonly Mutation[] = [
   {
     ...GUARD,
     name: 'patching: a run never reboots one of three voters',
-    from: '>= majorityOf(voters)',
-    to: '> majorityOf(voters)',
+    file: 'src/api/voters.ts',
+    from: '- 1 > voters.length / 2',
+    to: '- 2 > voters.length / 2',
   },
 ];

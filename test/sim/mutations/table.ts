@@ -6,6 +6,7 @@ import { LOCAL_STATE_MUTATIONS } from './local-state.ts';
 import type { Mutation } from './mutation.ts';
 import { PATCHING_MUTATIONS } from './patching.ts';
 import { SERF_MUTATIONS } from './serf.ts';
+import { SERVING_MUTATIONS } from './serving.ts';
 import { SETTINGS_MUTATIONS } from './settings.ts';
 import { SPEED_MUTATIONS } from './speed.ts';
 import { SWIM_MUTATIONS } from './swim.ts';
@@ -22,4 +23,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...JOB_MUTATIONS,
   ...PATCHING_MUTATIONS,
   ...CATCH_UP_MUTATIONS,
+  ...SERVING_MUTATIONS,
 ];

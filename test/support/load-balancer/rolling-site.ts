@@ -24,7 +24,10 @@ const PROFILE = { profile: 'lan' };
 const declared = (language: string): string =>
   blocksUnder('docs/rolling-deploy.md', '## 1. Declare the job', language)[0];
 
-export type RollingOptions = Pick<SiteOptions, 'webs' | 'haproxy' | 'loopback' | 'rate' | 'usesSocket'>;
+export type RollingOptions = Pick<SiteOptions, 'webs' | 'haproxy' | 'loopback' | 'rate' | 'usesSocket'> & {
+  /** The path of another release's program. */
+  readonly program?: string;
+};
 
 export class RollingSite {
   readonly site: Site;
@@ -53,7 +56,7 @@ export class RollingSite {
 
   /** Runs shell commands against the balancer's agent, and stops at the first command that fails. */
   async run(commands: string): Promise<{ status: number; output: string }> {
-    const reeve = `reeve() { '${process.execPath}' '${AGENT}' "$@"; }`;
+    const reeve = `reeve() { '${process.execPath}' '${this.#options.program ?? AGENT}' "$@"; }`;
     const env = { ...process.env, REEVE_RPC_ADDR: `unix:${this.site.socket(BALANCER)}` };
     const shell = spawn('sh', ['-ec', `exec 2>&1\n${reeve}\n${commands}`], {
       env,
@@ -96,7 +99,7 @@ export class RollingSite {
   async #start(): Promise<void> {
     const { site } = this;
     const { webs } = this.#options;
-    site.startAgent(BALANCER, '', PROFILE);
+    site.startAgent(BALANCER, '', PROFILE, this.#options.program);
     for (const host of webs) this.#install(host);
     await Promise.all(webs.map((host) => this.#startWeb(host)));
     await site.untilAlive(BALANCER, 1);
@@ -157,11 +160,16 @@ export class RollingSite {
     const { checks, jobs } = JSON.parse(this.#adapted(host, declared('json')));
     // With this job, a broken release fails quickly.
     jobs['quick-deploy'] = { ...jobs.deploy, checks_timeout: '2s' };
-    this.site.startAgent(host, 'web', {
-      checks,
-      jobs: publicJobs(jobs),
-      state_dir: this.#path(host, 'state'),
-      ...PROFILE,
-    });
+    this.site.startAgent(
+      host,
+      'web',
+      {
+        checks,
+        jobs: publicJobs(jobs),
+        state_dir: this.#path(host, 'state'),
+        ...PROFILE,
+      },
+      this.#options.program,
+    );
   }
 }

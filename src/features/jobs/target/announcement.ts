@@ -5,7 +5,7 @@ import { messageOf } from '../../../base/errors.ts';
 import type { StartupHost } from '../../../feature-api/feature-host.ts';
 import { oneLine } from '../../../system/log/log-rate-limit.ts';
 import { activeJobs, type JobSpec, tagsOfJobs } from '../config.ts';
-import { withoutStoreId, withStoreId } from '../core/tag.ts';
+import { jobFinder, withoutStoreId, withStoreId } from '../core/tag.ts';
 import { TargetRunStore } from './store.ts';
 
 export const TAG_OWNER = "by this node's jobs: see 'reeve job list'";
@@ -38,4 +38,10 @@ export function followOwnTags(host: JobsHost): void {
   } catch (error) {
     host.log.write('WARN', 'agent', oneLine(`Runs omit this host's new jobs: ${messageOf(error)}`));
   }
+}
+
+/** Returns the test whether a member declares the job. */
+export function jobTest(job: string): (tags: ReadonlyMap<string, string>) => boolean {
+  const findJob = jobFinder(job);
+  return (tags) => findJob(tags) !== undefined;
 }

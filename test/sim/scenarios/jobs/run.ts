@@ -1,6 +1,7 @@
 import { readArguments, wholeNumber } from '../../../../scripts/lib/arguments.ts';
 import { tryCatchUp } from '../../agents/jobs/catch-up/trial.ts';
 import { tryPromise } from '../../agents/jobs/promise/trial.ts';
+import { tryServing } from '../../agents/jobs/serving/trial.ts';
 import { tryJobs } from '../../agents/jobs/trial.ts';
 import { MAX_FOOTPRINT_BYTES, measureCoordinator } from './footprint.ts';
 
@@ -11,6 +12,7 @@ const USAGE = `npm run sim -- jobs --seeds 200  the number of seeds
                     --trace      print the faults, commands and state changes of each seed
                     --catch-up   deploy with catch_up, on up to 40 hosts
                     --promise    check the exit code of deploys, and follow the advice
+                    --serving    deploy behind balancers that have their own view
                     --memory     instead, measure the coordinator's memory with 1,000 targets`;
 
 const { values } = readArguments(USAGE, {
@@ -19,6 +21,7 @@ const { values } = readArguments(USAGE, {
   trace: { type: 'boolean', default: false },
   'catch-up': { type: 'boolean', default: false },
   promise: { type: 'boolean', default: false },
+  serving: { type: 'boolean', default: false },
   memory: { type: 'boolean', default: false },
 });
 const seeds = wholeNumber(USAGE, 'seeds', values.seeds, 0);
@@ -39,6 +42,7 @@ async function printFootprint(): Promise<void> {
 }
 
 function chosenTrial(): typeof tryJobs {
+  if (values.serving) return tryServing;
   if (values.promise) return tryPromise;
   return values['catch-up'] ? tryCatchUp : tryJobs;
 }

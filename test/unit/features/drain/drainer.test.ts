@@ -75,6 +75,13 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
       },
     },
     self: 'web1',
+    serving: {
+      record: async () => undefined,
+      completeRecord: async () => undefined,
+      settle: () => undefined,
+      awaitReachable: async () => ({ text: undefined, isLost: false }),
+      awaitUsed: async () => ({ text: undefined, isLost: false }),
+    },
     send: send as SendDrainRequest,
     members: () => [...Object.keys(cluster).map((name) => member(name)), ...state.gone],
     expectedBack: () => state.expectedBack,
