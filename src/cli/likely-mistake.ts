@@ -2,7 +2,7 @@
 // if neither meaning is safe to assume.
 
 import { listed } from '../base/format.ts';
-import { isSerf } from '../base/message.ts';
+import { isSerf, warn } from '../base/message.ts';
 import { shellWord } from '../base/text.ts';
 import type { MemberInfo } from '../events/event.ts';
 import { sleep } from '../system/timers.ts';
@@ -51,7 +51,7 @@ export async function warnOfMistakes(
   const mistakes = found.filter((mistake) => mistake !== undefined);
   for (const { problem, forms, hosts } of mistakes) {
     const effect = hosts.length === 0 ? '' : ` The command acts on ${listed(hosts)}.`;
-    out.error(printable(`Warning: ${problem}.${effect}`));
+    warn(context, `${problem}.${effect}`);
     showForms(context, forms);
   }
   if (!screen.showsErrors || mistakes.every(({ hosts }) => hosts.length === 0)) return;

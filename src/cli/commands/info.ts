@@ -1,3 +1,4 @@
+import { warn } from '../../base/message.ts';
 import type { StatGroups } from '../../servers/rpc/protocol.ts';
 import { defineCommand, EXIT, explained, withAgent } from '../command.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../flags.ts';
@@ -18,7 +19,7 @@ export const command = defineCommand({
       const groups = await explained('Error querying agent', client.stats());
       // Warn about network problems, because such problems can make the member list and these statistics stale.
       const problems = context.screen.showsErrors ? (groups.get('network') ?? []) : [];
-      for (const [, text] of problems) context.out.error(`Warning: ${text}`);
+      for (const [, text] of problems) warn(context, text);
       context.out.line(format === 'json' ? goJson(groups) : statsText(groups));
       return EXIT.ok;
     });

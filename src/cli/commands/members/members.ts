@@ -1,5 +1,6 @@
 import { listed } from '../../../base/format.ts';
 import { readTags } from '../../../base/go-values.ts';
+import { warn } from '../../../base/message.ts';
 import { shellWord } from '../../../base/text.ts';
 import { MEMBER_STATUSES, type MemberInfo } from '../../../events/event.ts';
 import {
@@ -79,9 +80,7 @@ export const command = defineCommand({
       context.screen.showsErrors && program !== 'serf' && mayAddNotes(format === 'text', context);
     const isStatusWrong = advises && (await matchesNoStatus(flags.status));
     if (isStatusWrong)
-      out.error(
-        `Warning: -status=${printable(flags.status)} matches no status; use alive, leaving, left or failed.`,
-      );
+      warn(context, `-status=${flags.status} matches no status; use alive, leaving, left or failed.`);
     if (flags.watch) {
       const { watchMembers } = await import('./watch.ts');
       return watchMembers({ flags, filter, format, detailed: flags.detailed }, context);
@@ -93,7 +92,7 @@ export const command = defineCommand({
         'client closed':
           'the agent closed the connection. Serf does this if a regular expression is invalid, so check the filters',
       });
-      for (const text of warnings) out.error(`Warning: ${text}`);
+      for (const text of warnings) warn(context, text);
       if (format === 'json') out.line(goJson(membersJson(members)));
       else show(members, flags.detailed, context);
       if (advises && !isStatusWrong && members.length === 0) {

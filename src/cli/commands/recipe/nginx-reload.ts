@@ -1,9 +1,9 @@
+import { warn } from '../../../base/message.ts';
 import { testNginxChange } from '../../../recipes/adopt/nginx-test.ts';
 import { type InstallRequest, planInstall } from '../../../recipes/install.ts';
 import { type Choice, installedPath, optionValues } from '../../../recipes/options.ts';
 import { processesHere } from '../../../system/programs/local-agents.ts';
 import type { CommandContext } from '../../command.ts';
-import { printable } from '../../style.ts';
 import { nextText, type TargetRequest } from './target-change.ts';
 
 /** Tests the nginx recipe's change, and returns a choice with which the agent repeats that test before each reload. */
@@ -20,7 +20,7 @@ export async function withNginxTest(
   const upstream = optionValues(request.recipe, choice).get('upstream');
   const change = { target, text, upstream, force: flags.force };
   const { master, warning } = await testNginxChange(change, processesHere());
-  if (warning !== undefined) context.out.error(`Warning: ${printable(warning)}`);
+  if (warning !== undefined) warn(context, warning);
   const script = installedPath(directory, name, 'nginx-check.sh');
   const earlier = known?.target === target ? known.choice.learned?.get('reload_wrapper') : undefined;
   const wrapper = master

@@ -1,5 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { warn } from '../../../base/message.ts';
 import type { RendererSpec } from '../../../features/render/spec.ts';
 import { includerOf, removeAddedInclude } from '../../../recipes/added-include.ts';
 import type { JsonObject } from '../../../recipes/recipe.ts';
@@ -157,8 +158,10 @@ async function cleanAndWarn(
   const listeners = spec === undefined ? [] : await listenersIn(spec);
   const cleaned = !isDryRun && (await clean(spec, context));
   for (const address of listeners)
-    context.out.error(
-      `Warning: -clean removes the listener on ${address} from ${target}. Unless you add another, the port closes at the program's next reload or restart.`,
+    warn(
+      context,
+      `-clean removes the listener on ${address} from ${target}.`,
+      "Unless you add another, the port closes at the program's next reload or restart.",
     );
   return cleaned;
 }

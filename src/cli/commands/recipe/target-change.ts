@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { CodedError, messageOf } from '../../../base/errors.ts';
+import { warn } from '../../../base/message.ts';
 import { unifiedDiff } from '../../../features/render/diff.ts';
 import { compose } from '../../../features/render/file/compose.ts';
 import { readTarget, withTarget } from '../../../features/render/file/target.ts';
@@ -52,7 +53,7 @@ export async function protectTarget(request: TargetRequest, context: CommandCont
   try {
     if (existsSync(spec.target)) present = (await withTarget(spec.target, undefined, readTarget))?.bytes;
   } catch (error) {
-    context.out.error(`Warning: cannot read ${messageOf(error)}. The file was neither compared nor copied.`);
+    warn(context, `cannot read ${messageOf(error)}. The file was neither compared nor copied.`);
     return { diff: '' };
   }
   const cluster = await clusterOf(plan.directory, context);
@@ -63,8 +64,10 @@ export async function protectTarget(request: TargetRequest, context: CommandCont
     found.leftOut.length === 0 &&
     !('recipe_duties' in plan.recipe.additions)
   )
-    context.out.error(
-      `Warning: no live member matches the filter of ${plan.name} yet, so it has no member to list. If you expected a match, compare ${spec.policy.filter.provides === undefined ? "the filter with 'reeve members'" : "-set provides with 'reeve services'"}.`,
+    warn(
+      context,
+      `no live member matches the filter of ${plan.name} yet, so it has no member to list.`,
+      `If you expected a match, compare ${spec.policy.filter.provides === undefined ? "the filter with 'reeve members'" : "-set provides with 'reeve services'"}.`,
     );
   const { text, caveat } = predict(plan, spec, adopted ?? present, cluster);
   const diff = text === undefined ? '' : unifiedDiff(spec.target, present?.toString(), text);
@@ -75,7 +78,7 @@ export async function protectTarget(request: TargetRequest, context: CommandCont
     if (lost.length > 0) {
       const problem = lossText(plan, lost);
       if (!flags['dry-run']) throw new CodedError('ERR_RECIPE_TARGET', `nothing was written: ${problem}`);
-      context.out.error(`Warning: ${problem}.`);
+      warn(context, `${problem}.`);
     }
   }
   const isFirstChange = !isManaged || adopted?.equals(present) === false;

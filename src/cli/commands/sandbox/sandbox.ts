@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { warn } from '../../../base/message.ts';
 import { install, type PlannedFile } from '../../../recipes/install.ts';
 import { pendingDropIns } from '../../../system/systemd/drop-ins.ts';
 import { hasServiceUnit } from '../../../system/systemd/installed-unit.ts';
@@ -43,7 +44,7 @@ export const command = defineCommand({
       throw failure(
         `The sandbox is built into ${unit.path}, so it stays on. Replace that file with the reeve.service of this release, and repeat this command.`,
       );
-    for (const warning of ownRestrictions()) context.out.error(`Warning: ${warning}`);
+    for (const warning of ownRestrictions()) warn(context, warning);
     if (word !== undefined) await switchSandbox(word === 'on', context);
     context.out.line(isBuiltIn ? `The sandbox is on: it is built into ${unit.path}.` : await stateText());
     return EXIT.ok;
@@ -73,7 +74,7 @@ function isInEffect(isOn: boolean, pid: number): boolean {
 async function switchSandbox(isOn: boolean, context: CommandContext): Promise<void> {
   const { out } = context;
   const { files, warnings } = planSwitch(isOn);
-  for (const warning of warnings) out.error(`Warning: ${warning}`);
+  for (const warning of warnings) warn(context, warning);
   const changes = files.filter(({ standing }) => standing !== 'same');
   const written: PlannedFile[] = [];
   let result: string | undefined;
