@@ -7,17 +7,19 @@ import { earlierProgram } from '../support/host/earlier-release.ts';
 import { HAPROXY_BIN } from '../support/interop.ts';
 import { RollingSite } from '../support/load-balancer/rolling-site.ts';
 import { COMMITS } from '../support/releases.ts';
+import { probesOfBalancer } from './serving-questions.ts';
 
 /**
- * Measures what the balancers' probes cost. Run: npm run bench -- serving [time | probes]. `time` compares a healthy deploy
- * with that of 3.0.0, which OLD_PROGRAM may name. `probes` counts them with simulated agents, for the sizes in HOSTS.
+ * Measures what the balancers' probes cost. Run: npm run bench -- serving [time | probes | agents]. `time` compares a healthy deploy
+ * with that of 3.0.0, which OLD_PROGRAM may name. `probes` counts them for a balancer alone.
+ * `agents` counts them in a deploy to simulated agents, for the sizes in HOSTS. 200 hosts take many minutes.
  */
 
 const MAX_TIME_RATIO = 1.2;
 /** The probes per host may grow by this factor from the second largest size to the largest. */
 const MAX_GROWTH = 1.2;
 const WEBS = ['web1', 'web2', 'web3', 'web4'];
-const SIZES = (process.env['HOSTS'] ?? '50,100,200,400').split(',').map(Number);
+const SIZES = (process.env['HOSTS'] ?? '50,100').split(',').map(Number);
 
 const print = (line: string): boolean => process.stdout.write(`${line}\n`);
 
@@ -58,6 +60,14 @@ async function compareTimes(): Promise<void> {
 }
 
 async function countProbes(): Promise<void> {
+  print('| Hosts | Probes for the turns of all hosts | Probes of `reeve health` |\n| ---: | ---: | ---: |');
+  for (const size of [50, 100, 200, 400]) {
+    const { deploy, health } = await probesOfBalancer(size);
+    print(`| ${size} | ${deploy} | ${health} |`);
+  }
+}
+
+async function countWithAgents(): Promise<void> {
   print(
     '| Hosts | Probes of a deploy | Per host | Probes of `reeve health` |\n| ---: | ---: | ---: | ---: |',
   );
@@ -83,5 +93,5 @@ async function countProbes(): Promise<void> {
 }
 
 const [part] = process.argv.slice(2);
-if (part !== 'probes') await compareTimes();
-if (part !== 'time') await countProbes();
+const PARTS = { time: compareTimes, probes: countProbes, agents: countWithAgents };
+for (const [name, measure] of Object.entries(PARTS)) if ((part ?? name) === name) await measure();
