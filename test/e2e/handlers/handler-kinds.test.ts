@@ -138,7 +138,7 @@ describe("a module's uncaught error", () => {
     expect(await health()).not.toMatch(/uncaught|forgetful|serving/);
   });
 
-  it('is only logged if Node.js calls the callback outside its scope', async () => {
+  it('outside its scope is blamed on the only module, and only logged once there are two', async () => {
     const file = join(folderOfTest(), 'lookup.mjs');
     writeFileSync(
       file,
@@ -149,11 +149,16 @@ describe("a module's uncaught error", () => {
         resolver.resolve4('db.example.net', (error) => { throw error; });
       }`,
     );
-    const args = [`-event-handler=user,module=${file}`];
+    const other = join(folderOfTest(), 'other.mjs');
+    writeFileSync(other, 'export function handle() {}');
+    const args = [`-event-handler=user:go,module=${file}`, `-event-handler=user:other,module=${other}`];
     const agent = await startReeve({ name: 'one', ip: '127.28.6.11', args });
     await agent.cli(['event', '-wait', 'go']);
+    await expect.poll(async () => (await agent.cli(['health'])).stdout).toMatch(/lookup.mjs had an uncaught/);
+    await agent.cli(['event', '-wait', 'other']);
+    await agent.cli(['event', '-wait', 'go']);
     await expect.poll(agent.logs).toMatch(/Uncaught error of an unknown module: queryA/);
-    expect((await agent.cli(['health'])).stdout).not.toMatch(/lookup.mjs/);
+    expect((await agent.cli(['health'])).stdout).not.toMatch(/other.mjs/);
   });
 
   it('sets reeve_last_run_ok to 0 until the restart', async () => {
