@@ -72,6 +72,23 @@ describeWithChromium('the freshness of the web UI', () => {
     await page.getByText('All 3 members are alive.').waitFor();
   });
 
+  it('shows a server that a balancer cannot use, and the notes of a release', async () => {
+    const { page } = await openHealthy(3);
+    const text = "backend 'app' cannot use fra-web2 (connection refused)";
+    const notes = ['Not confirmed as serving: fra-web3.'];
+    const json = {
+      problems: [
+        { what: 'balancer', severity: 'warning', text, next: 'check the port', members: ['fra-web1'] },
+      ],
+      releases: [{ job: 'deploy', run: 'r1', verdict: 'ok', hosts: {}, repairs: [], notes }],
+    };
+    await page.route('**/v1/cluster-health', (route) => route.fulfill({ json }));
+    await page.reload();
+    await page.getByText('The balancer on fra-web1 cannot use some servers.').waitFor();
+    await page.locator('.reported').getByText(text).waitFor();
+    await page.locator('.releases').getByText('Not confirmed as serving: fra-web3.').waitFor();
+  });
+
   it('ends the timelines at the last response of the agent', async () => {
     const agent = await standIn({ count: 3 });
     const page = await browser().newPage();

@@ -3,9 +3,10 @@ import type { RunSummary } from '../../../api/jobs.ts';
 import { type HostGroup, hostGroupsOf, type ReleaseFinding } from '../../../api/release-finding.ts';
 import { type HostState, REPAIR_LABELS } from '../../../api/releases.ts';
 import { now, releases } from '../data/state.ts';
-import { timeOf } from '../model/format.ts';
+import { sentence, timeOf } from '../model/format.ts';
 import { hostStateIn, verdictText } from '../model/releases.ts';
 import { MemberLink } from './list-parts.tsx';
+import { Prose } from './prose.tsx';
 import { StatusIcon } from './status-icon.tsx';
 
 /** A longer list of hosts is cut. Each member's panel still shows its state. */
@@ -66,7 +67,7 @@ export function MemberReleases({ name }: { name: string }): JSX.Element | null {
 
 function iconOf(release: ReleaseFinding): string {
   if (release.needsOperator) return 'failed';
-  if (release.setback !== undefined) return 'warning';
+  if (release.setback !== undefined || release.notes !== undefined) return 'warning';
   if (release.verdict === 'ok' && release.catchingUp !== undefined) return 'active';
   if (release.verdict === 'ok' && release.run === undefined) return 'left';
   return { ok: 'done', deploying: 'active', differs: 'warning' }[release.verdict];
@@ -78,7 +79,7 @@ interface ReleaseProps {
 }
 
 function Release({ release, groups }: ReleaseProps): JSX.Element {
-  const { job, run, last, repairs } = release;
+  const { job, run, last, repairs, notes = [] } = release;
   return (
     <li data-release={job}>
       <StatusIcon shape={iconOf(release)} />
@@ -98,6 +99,11 @@ function Release({ release, groups }: ReleaseProps): JSX.Element {
           </p>
         )}
         {last !== undefined && last.id !== run && <LastRun run={last} />}
+        {notes.map((note) => (
+          <p key={note} class="reason">
+            <Prose text={sentence(note)} />
+          </p>
+        ))}
         {repairs.map(({ action }) => (
           <p key={action} class="reason">
             {REPAIR_LABELS[action]}: <code>sudo reeve status</code> prints the command.
