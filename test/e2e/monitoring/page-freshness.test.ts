@@ -78,7 +78,14 @@ describeWithChromium('the freshness of the web UI', () => {
     const notes = ['Not confirmed as serving: fra-web3.'];
     const json = {
       problems: [
-        { what: 'balancer', severity: 'warning', text, next: 'check the port', members: ['fra-web1'] },
+        {
+          what: 'balancer',
+          severity: 'warning',
+          text,
+          next: 'check the port',
+          members: ['fra-web1'],
+          servers: ['fra-web2'],
+        },
       ],
       releases: [{ job: 'deploy', run: 'r1', verdict: 'ok', hosts: {}, repairs: [], notes }],
     };
@@ -87,6 +94,11 @@ describeWithChromium('the freshness of the web UI', () => {
     await page.getByText('The balancer on fra-web1 cannot use some servers.').waitFor();
     await page.locator('.reported').getByText(text).waitFor();
     await page.locator('.releases').getByText('Not confirmed as serving: fra-web3.').waitFor();
+    const row = page.locator('[data-member="fra-web2"]');
+    expect(await row.locator('.symbol').first().getAttribute('class')).toBe('symbol warning');
+    expect(await row.locator('.state').textContent()).toContain('unusable');
+    await row.click();
+    await page.locator('.own-problems').getByText('On fra-web1: check the port.').waitFor();
   });
 
   it('ends the timelines at the last response of the agent', async () => {

@@ -38,7 +38,7 @@ export class PoolSurvey {
       if (failing[0] === undefined) return [];
       const names = [...new Set(failing.map(({ name }) => name))];
       const text = `${pool.label} cannot use ${listed(names)} (${judgementOf(failing[0])?.reason})`;
-      return { what: 'balancer', severity: 'warning', text, next: UNUSABLE_FIX };
+      return { what: 'balancer', severity: 'warning', text, next: UNUSABLE_FIX, servers: names };
     });
   }
 

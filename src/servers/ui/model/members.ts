@@ -41,12 +41,14 @@ export function inOrder(
   );
 }
 
+/** A balancer's problem also belongs to each server that it cannot use. */
 export function problemsByMember(
   problems: readonly ClusterProblem[],
 ): ReadonlyMap<string, readonly ClusterProblem[]> {
   const found = new Map<string, ClusterProblem[]>();
   for (const problem of problems)
-    for (const name of problem.members ?? []) found.set(name, [...(found.get(name) ?? []), problem]);
+    for (const name of new Set([...(problem.members ?? []), ...(problem.servers ?? [])]))
+      found.set(name, [...(found.get(name) ?? []), problem]);
   return found;
 }
 

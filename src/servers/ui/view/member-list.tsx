@@ -207,7 +207,9 @@ function markOf(member: MemberRecord): Mark | undefined {
   const problems = isAlive ? memberProblems.value.get(member.name) : undefined;
   if (problems === undefined) return undefined;
   const title = problems.map(({ text }) => text).join('\n');
-  return { className: 'has-problems', shape: 'warning', label: countOf(problems.length, 'problem'), title };
+  const isUnusable = problems.some(({ servers }) => servers?.includes(member.name));
+  const label = isUnusable ? 'unusable' : countOf(problems.length, 'problem');
+  return { className: 'has-problems', shape: 'warning', label, title };
 }
 
 interface RowProps {

@@ -33,7 +33,7 @@ export function Problems(): JSX.Element | null {
   );
 }
 
-/** Lists the problems that one member reports. If they are unknown, the member's explanation gives the reason. */
+/** Lists the problems that one member reports, and those that balancers report about it. If they are unknown, the member's explanation gives the reason. */
 export function MemberProblems({ name }: { name: string }): JSX.Element | null {
   const own = memberProblems.value.get(name) ?? [];
   if (own.length === 0) return null;
@@ -42,7 +42,11 @@ export function MemberProblems({ name }: { name: string }): JSX.Element | null {
       <h3>Current problems</h3>
       <ul class="own-problems">
         {own.map((problem) => (
-          <Problem key={problem.what + problem.text + problem.next} {...problem} members={[]} />
+          <Problem
+            key={problem.what + problem.text + problem.next}
+            {...problem}
+            {...(problem.members?.includes(name) && { members: [] })}
+          />
         ))}
       </ul>
     </>

@@ -138,6 +138,12 @@ it('escapes and limits an answer, and keeps its worst problem', async () => {
   expect(problems.at(-1)?.text).toBe('68 more problems omitted');
 });
 
+it('keeps the servers that another member cannot use', async () => {
+  const unusable = { ...DISK, servers: ['web1', 'web2'] };
+  const { problems } = await rig([reeve('a')], { a: [unusable] }).survey.report();
+  expect(problems).toEqual([{ ...unusable, members: ['a'] }]);
+});
+
 it('also waits by distance for the answer of a single member', async () => {
   const peers = ['near', 'far', 'new'].map((name) => reeve(name));
   const { survey, state } = rig(peers, {});
