@@ -7,6 +7,8 @@ export interface Reason {
   /** A few words, for a list. */
   readonly brief: string;
   readonly fix?: string;
+  /** True if the host still accepts its own operator's command. That does not help `diff`, which needs several hosts. */
+  readonly worksLocally?: true;
 }
 
 const STATES: Readonly<Record<Exclude<MemberState, 'answered' | 'error'>, Reason>> = {
@@ -14,7 +16,7 @@ const STATES: Readonly<Record<Exclude<MemberState, 'answered' | 'error'>, Reason
   failed: { brief: 'down', fix: 'repeat the command when the agent is back' },
   unreachable: { brief: 'unreachable', fix: 'check the load, and that TCP is open on the gossip port' },
   silent: { brief: 'no answer in time', fix: "the request may still take effect; see 'reeve health -all'" },
-  old: { brief: 'runs reeve 3.0.0 or older', fix: 'upgrade it, or run the command on that host' },
+  old: { brief: 'runs reeve 3.0.0 or older', fix: 'upgrade it', worksLocally: true },
   serf: { brief: 'Serf' },
   library: { brief: 'an application' },
 };
@@ -23,7 +25,8 @@ const ERRORS = new Map<string, Reason>(
   Object.entries({
     ERR_REMOTE_PLAIN: {
       brief: 'refused, because it accepts gossip without a key',
-      fix: "encrypt the cluster and leave 'gossip_verify_incoming' on, or run the command on that host",
+      fix: "encrypt the cluster and leave 'gossip_verify_incoming' on",
+      worksLocally: true,
     },
     ERR_REMOTE_ADMIN: {
       brief: "refused, because 'remote_admin' is not set there",
@@ -53,6 +56,7 @@ export function reasonOf({ state, code = '' }: MemberAnswer): Reason {
   return ERRORS.get(code) ?? { brief: `failed with ${printable(code)}`, fix: "see the agent's log there" };
 }
 
-export function reasonText({ brief, fix }: Reason): string {
-  return fix === undefined ? brief : `${brief}; ${fix}`;
+export function reasonText({ brief, fix, worksLocally }: Reason): string {
+  if (fix === undefined) return brief;
+  return `${brief}; ${fix}${worksLocally ? ', or run the command on that host' : ''}`;
 }

@@ -81,6 +81,14 @@ describe('reeve diff', () => {
     expect((await diff(answers, '-node=web1', '-node=lb', '-ignore=deploy')).code).toBe(0);
   });
 
+  it('advises only an upgrade for a host with 3.0.0, which lacks the command', async () => {
+    const { stderr } = await diff([
+      ...webs(job('aaaa'), job('aaaa')),
+      { node: 'x', role: 'web', state: 'old' },
+    ]);
+    expect(stderr).toBe('Warning: the comparison lacks x. Upgrade it.\n');
+  });
+
   it('prints no checksum in JSON', async () => {
     const { stdout } = await diff(webs(job('aaaa'), job('bbbb')), '-json');
     expect(JSON.parse(stdout).groups[0].differences[0]).toMatchObject({ name: 'deploy', file: 'script' });
