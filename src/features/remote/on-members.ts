@@ -29,6 +29,7 @@ const AGENT_TOPICS = { health: { request: s.object({}), reply: s.unknown } };
 
 type Host = Pick<FeatureHost, 'clock' | 'topics'> & {
   readonly cluster: Pick<FeatureHost['cluster'], 'members' | 'expectedBack'>;
+  readonly onChanged: (member: string) => void;
 };
 type Outcome = Omit<MemberAnswer, 'node' | 'role'>;
 
@@ -52,6 +53,7 @@ export async function onMembers(host: Host, call: RequestOf<'on-members'>): Prom
     const isFull = bytes > MAX_PAGE_BYTES || (answers.length > 0 && clock.now() >= endsAt);
     if (isFull) return void remaining.push(member.name);
     const outcome = obstacleOf(member, listed.has(member.name)) ?? (await ask(host, member.name, question));
+    if (question.operation.remote.changes) host.onChanged(member.name);
     // The copy has no lone surrogates, one of which the CLI would print as the start of a colour code.
     const text = jsonText(outcome);
     const size = Buffer.byteLength(text);

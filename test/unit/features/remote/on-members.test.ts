@@ -15,7 +15,7 @@ function rig(
   answer: (name: string, topic: string) => object | string,
   expected: MemberInfo[] = [],
 ) {
-  const state = { now: 0, open: 0, mostOpen: 0, asked: [] as string[] };
+  const state = { now: 0, open: 0, mostOpen: 0, asked: [] as string[], changed: [] as string[] };
   const ask = async (name: string, topic: string) => {
     state.asked.push(name);
     state.mostOpen = Math.max(state.mostOpen, ++state.open);
@@ -28,6 +28,7 @@ function rig(
     clock: { now: () => state.now },
     topics: { requests: () => ({ ask }) },
     cluster: { members: () => members, expectedBack: () => expected },
+    onChanged: (name: string) => state.changed.push(name),
   };
   return { state, call: (more: object = {}) => onMembers(host as never, { ...CALL, ...more }) };
 }
@@ -50,6 +51,13 @@ it('says why each member has not answered, and omits the members that are gone',
   const { answers } = await rig(members, answer, [stopped]).call();
   expect(answers).toHaveLength(9);
   expect(answers.map(({ state }) => state)).toEqual(answers.map(({ node }) => node));
+});
+
+it('reports the members that a request may have changed, and none after a read', async () => {
+  const { call, state } = rig([reeve('a'), reeve('b')], () => DONE);
+  await call({ operation: 'inventory', request: '{}' });
+  await call({ nodes: ['b'] });
+  expect(state.changed).toEqual(['b']);
 });
 
 it.each([{ nodes: ['a', 'typo'] }, { tags: ['role=db'] }, { tags: ['role'] }, { operation: 'restart' }])(
