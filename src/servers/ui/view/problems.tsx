@@ -33,7 +33,10 @@ export function Problems(): JSX.Element | null {
   );
 }
 
-/** Lists the problems that one member reports, and those that balancers report about it. If they are unknown, the member's explanation gives the reason. */
+/**
+ * Lists the problems that one member reports, and those that balancers report about it. If they are unknown, the
+ * member's explanation gives the reason.
+ */
 export function MemberProblems({ name }: { name: string }): JSX.Element | null {
   const own = memberProblems.value.get(name) ?? [];
   if (own.length === 0) return null;
