@@ -4,8 +4,11 @@ import { type UnitTraces, unitTraces } from './unit-traces.ts';
 
 /** A unit that has been starting or stopping for this long is no longer in an ordinary restart. */
 const MAX_RESTART_MS: Millis = 5_000;
-/** How long an answer is reused. A slow stop leaves no trace in the unit's files until its main process exits. */
-const MAX_AGE_MS: Millis = 30_000;
+/**
+ * How long an answer is reused. A slow stop leaves no trace in the unit's files until its main process exits, and the
+ * program refuses connections meanwhile.
+ */
+const MAX_AGE_MS: Millis = 10_000;
 
 export interface UnitState {
   /** `changing` means that the unit starts or stops, so it may have processes, but cannot be relied on to serve. */

@@ -233,6 +233,39 @@ describe('mixed releases', () => {
     },
   );
 
+  it.each(['owner', 'standby'])(
+    'a failed %s with the earlier release does not slow down later failovers, and returns as a standby',
+    async (role) => {
+      const { cluster, owner, standby, others } = await started(5, AS_IN_3_0);
+      const [failed, survivor] = role === 'owner' ? [owner, standby] : [standby, owner];
+      const [successor, observer] = others;
+      failed.losePower(4 * SETTLE_MS);
+      await cluster.run(SETTLE_MS);
+      for (const host of [survivor, successor]) await install(cluster, host, DEFAULT_ADDRESS);
+      expect(cluster.working).toEqual([survivor.name]);
+      expect(cluster.recordOn(observer)?.lease?.in_effect).toBe(true);
+      survivor.losePower(FOREVER_MS);
+      expect(await cluster.untilWorking(successor)).toBeLessThan(MAX_FAILOVER_MS);
+      await cluster.run(2 * SETTLE_MS);
+      expect(cluster.working).toEqual([successor.name]);
+      expect(cluster.events).not.toContain(`${failed.name} acquired`);
+      expect(cluster.recordOn(successor)?.lease).toBeUndefined();
+    },
+  );
+
+  it.each(['owner', 'standby'] as const)(
+    'an isolated standby takes nothing while only the %s is upgraded',
+    async (upgraded) => {
+      const { cluster, ...hosts } = await started(3, AS_IN_3_0);
+      await install(cluster, hosts[upgraded], DEFAULT_ADDRESS);
+      cluster.isolate(hosts.standby);
+      await cluster.run(2 * SETTLE_MS);
+      cluster.heal();
+      await cluster.run(2 * SETTLE_MS);
+      expect(moves(cluster, hosts.owner)).toEqual([]);
+    },
+  );
+
   it('a rollback that is undone just before the extended lease ends moves nothing', async () => {
     const { cluster, owner } = await started(3);
     for (const release of [AS_IN_3_0, DEFAULT_ADDRESS]) {

@@ -72,10 +72,10 @@ class FakeSystemd {
 describe.each(['sys/fs/cgroup', 'sys/fs/cgroup/systemd'])('with control groups in /%s', (mount) => {
   it('asks systemd once for each start and stop', async () => {
     const systemd = new FakeSystemd(mount);
-    expect(await systemd.after(20)).toEqual(STOPPED);
+    expect(await systemd.after(9)).toEqual(STOPPED);
     systemd.start(40);
     expect(await systemd.after(1)).toEqual(RUNNING);
-    await systemd.after(20);
+    await systemd.after(8);
     systemd.stop();
     expect(await systemd.after(1)).toEqual(STOPPED);
     expect(systemd.queries).toBe(3);
@@ -104,12 +104,13 @@ it('notices the start of a unit that has no process', async () => {
   expect(await systemd.after(1)).toEqual(RUNNING);
 });
 
-it('notices a stop that hangs, although it leaves no trace', async () => {
+it('notices a stop that hangs within 10 s, although it leaves no trace', async () => {
   const systemd = new FakeSystemd();
   systemd.start(40);
   await systemd.after(1);
-  systemd.unit = { ...systemd.unit, ActiveState: 'deactivating' };
-  expect(await systemd.after(35)).toEqual({ activity: 'changing', mayBeRestarting: false });
+  const StateChangeTimestampMonotonic = String(systemd.now * 1_000);
+  systemd.unit = { ...systemd.unit, ActiveState: 'deactivating', StateChangeTimestampMonotonic };
+  expect(await systemd.after(10)).toEqual({ activity: 'changing', mayBeRestarting: false });
 });
 
 it('takes a start for a restart during its first 5 s, and notices its late end', async () => {
