@@ -59,8 +59,10 @@ export interface Pool {
 export interface ProbeResult {
   /** `silent` is any failure to connect except a refusal. `error` is a status from 500, and `garbled` has no status. */
   readonly outcome: 'answered' | 'refused' | 'silent' | 'error' | 'garbled';
-  /** Describes a failure. */
+  /** Describes a failure or a denial. */
   readonly text: string;
+  /** The status of an answer that turns the request down, such as 400. */
+  readonly denial?: number;
 }
 
 /** Connects to a server, and sends the request if there is one. Never rejects. */

@@ -58,7 +58,9 @@ export const probeServer: ProbeServer = async (server, request, until) => {
     text: `GET ${request.path} at ${target}: ${cause}`,
   });
   if (verdict === 'failing') return failure('garbled', text);
-  return status < 500 ? { outcome: 'answered', text: '' } : failure('error', `HTTP ${status}`);
+  if (status >= 500) return failure('error', `HTTP ${status}`);
+  if (status < 400) return { outcome: 'answered', text: '' };
+  return { ...failure('answered', `HTTP ${status}`), denial: status };
 };
 
 /** The certificate is not verified, because the request has no secret and only the status is used. */

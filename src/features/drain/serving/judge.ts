@@ -25,6 +25,12 @@ const MAX_CONTROLS = 3;
 const CONTROL_FRESHNESS: Freshness = { reuseMs: 10_000, maxAgeMs: MAX_RESULT_AGE_MS };
 /** A returning member does not ask while it waits for the balancers to list it, which takes at most 30 s. */
 const MAX_RETURN_MS: Millis = 35_000;
+/** The statuses with which an application hides its health page from other hosts. */
+const HIDING_STATUSES = new Set([403, 404]);
+/** A working application may ask for credentials, or limit the rate of requests. */
+const WORKING_STATUSES = new Set([401, 429]);
+
+type Request = NonNullable<PortCheck['http']>;
 
 interface Member {
   readonly checks: readonly PortCheck[];
@@ -106,7 +112,8 @@ export class Judge {
     if (server.ip === undefined) return { state: 'unknown', reason: 'its host name is not looked up' };
     const { checks = [] } = this.#members.get(server.node ?? '') ?? this.#members.get(asker) ?? {};
     const request = requestFor(pool, server, checks);
-    const probe = await this.#probe(pool, server, request, freshness);
+    const answer = await this.#probe(pool, server, request, freshness);
+    const probe = await this.#weighDenial(pool, server, answer, freshness);
     const mustListen = pool.protocol !== 'unknown' || checks.some(({ port }) => port === server.port);
     const needsProof = probe && probe.outcome !== 'answered' && !(probe.outcome === 'refused' && mustListen);
     return judgementOf({
@@ -120,6 +127,27 @@ export class Judge {
     });
   }
 
+  /** Turns a denial into an error if the member's own check sends the same request, and the pool has accepted it before. */
+  async #weighDenial(
+    pool: Pool,
+    server: PoolServer,
+    answer: ProbeResult | undefined,
+    freshness: Freshness,
+  ): Promise<ProbeResult | undefined> {
+    if (!isDenied(answer)) return answer;
+    const { checks = [] } = this.#members.get(server.node ?? '') ?? {};
+    const request = checks.find(({ port, http }) => port === server.port && http !== undefined)?.http;
+    if (request === undefined || !this.#proofs.has(pool.id, acceptanceProof(request))) return answer;
+    if (request.path === '/' || !HIDING_STATUSES.has(answer.denial)) return { ...answer, outcome: 'error' };
+    // The front page shows whether the application hides only its health page.
+    const frontPage = { ...request, path: '/' };
+    const second = await this.#probe(pool, server, frontPage, freshness);
+    if (second === undefined) return undefined;
+    const isFault =
+      isDenied(second) && (await this.#prove(pool, server, frontPage, acceptanceProof(frontPage)));
+    return isFault ? { ...second, outcome: 'error' } : answer;
+  }
+
   /** True if the backend has no server left, has lost one since the member's drain, or has once accepted all. */
   #isRejectionFault(view: PoolView, { node }: PoolServer): boolean {
     const { accepted = 1 } = this.earlierUse(view.pool, node) ?? {};
@@ -130,14 +158,19 @@ export class Judge {
   }
 
   /** Resolves to true if the probe has ever passed in the pool, or passes on another server now. */
-  async #prove(pool: Pool, server: PoolServer, request: PortCheck['http']): Promise<boolean> {
-    if (this.#proofs.has(pool.id, probeProof(request))) return true;
+  async #prove(
+    pool: Pool,
+    server: PoolServer,
+    request: PortCheck['http'],
+    proof = probeProof(request),
+  ): Promise<boolean> {
+    if (this.#proofs.has(pool.id, proof)) return true;
     const controls = pool.servers
       .values()
       .filter((other) => other.isSelected && other.node !== server.node)
       .take(MAX_CONTROLS);
     await Promise.all(controls.map((other) => this.#probe(pool, other, request, CONTROL_FRESHNESS)));
-    return this.#proofs.has(pool.id, probeProof(request));
+    return this.#proofs.has(pool.id, proof);
   }
 
   async #probe(
@@ -148,12 +181,19 @@ export class Judge {
   ): Promise<ProbeResult | undefined> {
     const result = ip === undefined ? undefined : await this.#probes.result({ ip, port }, request, freshness);
     if (result !== undefined && hasConnected(result)) this.#proofs.add(id, probeProof(undefined));
-    if (result?.outcome === 'answered') this.#proofs.add(id, probeProof(request));
+    if (result?.outcome !== 'answered') return result;
+    this.#proofs.add(id, probeProof(request));
+    if (request !== undefined && result.denial === undefined) this.#proofs.add(id, acceptanceProof(request));
     return result;
   }
 }
 
+const isDenied = (result: ProbeResult | undefined): result is ProbeResult & { denial: number } =>
+  result?.denial !== undefined && !WORKING_STATUSES.has(result.denial);
+
 const probeProof = (request: PortCheck['http']): string =>
   request === undefined ? 'connect' : `${request.isTls ? 'https' : 'http'} ${request.path}`;
+
+const acceptanceProof = (request: Request): string => `accepted ${probeProof(request)}`;
 
 const checkProof = ({ haproxy }: Pool): string => `check ${sha256Hex(bytesOfText(haproxy?.check ?? ''))}`;

@@ -33,6 +33,15 @@ it.each([
   expect(requests).toEqual([expect.stringMatching(/^GET \/health HTTP\/1.1\r\n.*Host: shop.example\r\n/s)]);
 });
 
+it.each([
+  [302, undefined],
+  [400, 400],
+  [500, undefined],
+])('reports the status %i as the denial %s', async (status, denial) => {
+  const { address } = await listen((socket) => socket.end(`HTTP/1.0 ${status} X\r\n\r\n`));
+  expect((await probeServer(address, REQUEST, NEVER)).denial).toBe(denial);
+});
+
 it('ends at the timeout of the check if the server hangs', async () => {
   const { address } = await listen(() => undefined);
   expect((await probeServer(address, { ...REQUEST, timeoutMs: 50 }, NEVER)).text).toContain(
