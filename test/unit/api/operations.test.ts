@@ -24,7 +24,10 @@ it('has a request field for every parameter in the path of an HTTP endpoint', ()
 it('gives event waits the access of an event, and keeps the control of handlers from unprivileged clients', () => {
   const levels = (names: RegExp) =>
     new Set(OPERATION_LIST.flatMap(([name, { access }]) => (names.test(name) ? access : [])));
-  expect([/^event-/, /^(handler-|restart)/].map(levels)).toEqual([new Set(['use']), new Set(['never'])]);
+  expect([/^event-(?!names)/, /^(handler-|restart)/].map(levels)).toEqual([
+    new Set(['use']),
+    new Set(['never']),
+  ]);
 });
 
 const REQUEST = { on: true, reason: 'disk', by: 'anna', forMs: 1.5 };

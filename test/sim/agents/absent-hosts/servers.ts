@@ -42,6 +42,7 @@ export class Servers implements Workload {
       dns: add(dnsFeature(host, view)),
       consul: add(consulFeature(host, view)),
       health: add(healthFeature(host, problems, refreshProblems)),
+      remote: { start: () => undefined },
     };
   };
 

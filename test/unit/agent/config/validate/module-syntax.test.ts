@@ -22,7 +22,8 @@ function configured(files: Record<string, string>) {
   const entry = `member-failed,module=${join(folder, Object.keys(files)[0] ?? '')}`;
   write('etc/a.json', JSON.stringify({ event_handlers: [entry] }));
   const flags = flagsForPaths([join(folder, 'etc')]);
-  const errors = async () => (await inspectSources(flags, {}, systemHost)).faults.map(({ text }) => text);
+  const errors = async () =>
+    (await inspectSources(flags, {}, systemHost)).reloadFaults.map(({ text }) => text);
   return { folder, flags, write, errors };
 }
 
