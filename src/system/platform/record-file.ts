@@ -31,6 +31,8 @@ export const MAX_KEPT_BYTES = 0.75 * MAX_STATE_FILE_BYTES;
 const MAX_PENDING_BYTES = 4 << 20;
 /** The start of every line. */
 const LINE_START = '{"version":';
+/** A longer incomplete line held more than the last change. After a rewrite, one line can be a handler's whole list. */
+const MAX_TORN_LENGTH = 4_096;
 /** How often an idle file is checked for changes by other programs, such as logrotate. */
 const POLL_MS = 2_000;
 /** Only the agent's user may read the file, because records can contain the output of handlers. */
@@ -341,6 +343,7 @@ function* newestLines(records: readonly { readonly id: number }[]): Steps<string
 /** True if the last line is an append that a power loss has interrupted. Its unwritten part may read as zeros. */
 function endsInTornLine(text: string): boolean {
   const last = text.slice(text.lastIndexOf('\n') + 1);
+  if (last.length > MAX_TORN_LENGTH || text.startsWith('\0')) return false;
   const [start = ''] = last.slice(0, LINE_START.length).split('\0');
   return last !== '' && LINE_START.startsWith(start) && jsonIn(last) === undefined;
 }

@@ -147,6 +147,15 @@ describe('an essential file of records', () => {
     expect([problems(), (await problemsAtStart(path))()]).toEqual([[], []]);
   });
 
+  it.each([
+    ['is cut off within a long line', `{"id":1}\n{"version":1,"id":2,"text":"${'x'.repeat(5_000)}`],
+    ['contains only zeros', '\0'.repeat(600)],
+  ])('is reported if it %s', async (_title, text) => {
+    const path = newPath();
+    writeFileSync(path, text);
+    expect((await problemsAtStart(path))()).toEqual([expect.stringContaining('was damaged')]);
+  });
+
   it.each(['{"ver', '{"version":1,"id', '\0\0\0'])(
     'is not reported if a power loss has left %j',
     async (torn) => {
