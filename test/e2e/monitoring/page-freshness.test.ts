@@ -99,6 +99,7 @@ describeWithChromium('the freshness of the web UI', () => {
     expect(await row.locator('.state').textContent()).toContain('unusable');
     await row.click();
     await page.locator('.own-problems').getByText('On fra-web1: check the port.').waitFor();
+    expect(await page.locator('#member-title .symbol').getAttribute('class')).toBe('symbol warning');
   });
 
   it('ends the timelines at the last response of the agent', async () => {

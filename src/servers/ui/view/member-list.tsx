@@ -2,17 +2,17 @@ import type { JSX, RefObject } from 'preact';
 import { useImperativeHandle, useMemo, useRef, useState } from 'preact/hooks';
 import type { MemberRecord } from '../../../api/health.ts';
 import { MAINT_TAG } from '../../../api/service.ts';
-import { failingServices, memberProblems, members, now, releases, selected, shown } from '../data/state.ts';
+import { members, now, selected, shown } from '../data/state.ts';
 import { columnWidthsOf, tagsTextOf } from '../model/columns.ts';
 import { dutiesOf, dutyLabelsOf } from '../model/duties.ts';
-import { briefTimeOf, countOf, listOf, rttOf } from '../model/format.ts';
+import { briefTimeOf, listOf, rttOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
-import { failedHostsOf } from '../model/releases.ts';
-import { isOut, SERVICE_STATUS_LABELS, serviceStatusOf } from '../model/service-status.ts';
+import { serviceStatusOf } from '../model/service-status.ts';
 import { Cursor } from './cursor.tsx';
 import { Filters } from './filters.tsx';
 import { LaneView } from './lane.tsx';
 import { NoMatch } from './list-parts.tsx';
+import { markOf } from './member-mark.tsx';
 import { useKeptFocus, useRowFocus } from './row-focus.ts';
 import { StatusIcon } from './status-icon.tsx';
 import { CutOff, Timeline } from './timeline.tsx';
@@ -163,53 +163,6 @@ function Reason({ text }: { text: string }): JSX.Element {
       {text}
     </span>
   );
-}
-
-/** The verb is a separate element, so that it stays visible if the name of the service is truncated. */
-function failingLabelOf(services: readonly string[]): JSX.Element | string {
-  if (services.length > 1) return `${services.length} services fail`;
-  return (
-    <>
-      <span>{services[0]}</span> fails
-    </>
-  );
-}
-
-interface Mark {
-  readonly className: string;
-  readonly shape: string;
-  readonly label: JSX.Element | string;
-  readonly title?: string;
-}
-
-/** Returns the most important reason why a member's row needs attention. */
-function markOf(member: MemberRecord): Mark | undefined {
-  const isAlive = member.status === 'alive';
-  const failedJob = releases.value.find(
-    (release) =>
-      release.hosts['failed']?.includes(member.name) || failedHostsOf(release).includes(member.name),
-  )?.job;
-  if (isAlive && failedJob !== undefined) {
-    const label = (
-      <>
-        <span>{failedJob}</span> failed
-      </>
-    );
-    return { className: 'service-failing', shape: 'failing', label, title: `${failedJob} failed` };
-  }
-  const failing = isAlive && !isOut(member) ? failingServices.value.get(member.name) : undefined;
-  if (failing !== undefined) {
-    const title = `Failing: ${failing.join(', ')}`;
-    return { className: 'service-failing', shape: 'failing', label: failingLabelOf(failing), title };
-  }
-  const unfit = serviceStatusOf(member);
-  if (unfit !== undefined) return { className: unfit, shape: unfit, label: SERVICE_STATUS_LABELS[unfit] };
-  const problems = isAlive ? memberProblems.value.get(member.name) : undefined;
-  if (problems === undefined) return undefined;
-  const title = problems.map(({ text }) => text).join('\n');
-  const isUnusable = problems.some(({ servers }) => servers?.includes(member.name));
-  const label = isUnusable ? 'unusable' : countOf(problems.length, 'problem');
-  return { className: 'has-problems', shape: 'warning', label, title };
 }
 
 interface RowProps {

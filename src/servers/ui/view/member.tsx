@@ -17,8 +17,8 @@ import { dutiesOf } from '../model/duties.ts';
 import { describeEntry, entriesAbout, exactTimeOf, rttOf, timeOf } from '../model/format.ts';
 import { statusLabelOf } from '../model/members.ts';
 import { userTagsOf } from '../model/search.ts';
-import { serviceStatusOf } from '../model/service-status.ts';
 import { endpointOf, INSTANCE_LABELS, instancesInOrder, shapeOf } from '../model/services.ts';
+import { markOf } from './member-mark.tsx';
 import { MemberProblems } from './problems.tsx';
 import { Prose } from './prose.tsx';
 import { MemberReleases } from './releases.tsx';
@@ -56,7 +56,7 @@ export function MemberView({ name }: { name: string }): JSX.Element {
         ×
       </button>
       <h2 id="member-title">
-        {member && <StatusIcon shape={serviceStatusOf(member) ?? member.status} />}
+        {member && <StatusIcon shape={markOf(member)?.shape ?? member.status} />}
         {name}
       </h2>
       {member === undefined && <p>No member has this name now.</p>}
