@@ -34,9 +34,15 @@ describeWithChromium('navigation in the web UI', () => {
   it('keeps the focus on a member that fails in a long list', async () => {
     const { url, cluster, publish } = await standIn({ count: 300 });
     const page = await open(url);
-    await page.locator('[data-row="0"]').press('PageDown');
-    for (const key of ['PageDown', 'PageDown', 'PageDown']) await page.keyboard.press(key);
-    const name = (await page.locator('.row.alive:focus').getAttribute('data-member')) ?? '';
+    await page.locator('[data-row="0"]').focus();
+    const focusedName = () => page.locator('.row:focus').getAttribute('data-member');
+    for (let pages = 0; pages < 4; pages++) {
+      const before = await focusedName();
+      await page.keyboard.press('PageDown');
+      // A row outside the window gets the focus only when it has been rendered.
+      await expect.poll(focusedName).not.toBe(before);
+    }
+    const name = (await focusedName()) ?? '';
     const member = cluster.members.find((each) => each.name === name) as MemberRecord;
     Object.assign(member, { status: 'failed', since: new Date().toISOString() });
     publish({ type: 'failed', node: name });
