@@ -2,7 +2,11 @@ import ts from 'typescript';
 import { placeOf, type Source, walk } from './source.ts';
 
 /** Codes of Node.js itself that the sources compare with. */
-const FOREIGN: readonly string[] = ['ERR_SOCKET_DGRAM_NOT_RUNNING', 'ERR_STREAM_PREMATURE_CLOSE'];
+const FOREIGN: readonly string[] = [
+  'ERR_INVALID_STATE',
+  'ERR_SOCKET_DGRAM_NOT_RUNNING',
+  'ERR_STREAM_PREMATURE_CLOSE',
+];
 
 /** An error code and the place that first uses it. */
 export type ErrorCodes = ReadonlyMap<string, string>;
