@@ -67,7 +67,7 @@ describe('the search of the site', () => {
   const find = searchFunction();
 
   it.each([
-    ['failure detection', 'operations'],
+    ['failure detection', 'failure-detection'],
     ['failover', 'virtual-ip'],
     ['leader election', 'duties'],
     ['split brain', 'duties'],
@@ -75,7 +75,7 @@ describe('the search of the site', () => {
     ['drain', 'health'],
     ['rolling upgrade', 'upgrade'],
     ['key rotation', 'encryption'],
-    ['firewall ports', 'operations'],
+    ['firewall ports', 'network'],
     ['cloud auto-join', 'hosts'],
     ['Prometheus', 'monitoring'],
     ['rollback', 'upgrade'],

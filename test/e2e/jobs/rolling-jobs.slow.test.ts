@@ -3,6 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { DEPLOY_JOB } from '../../support/deploy-job.ts';
 import { blocksUnder, withShortWatch } from '../../support/guides.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { debianPackage } from '../../support/lab/install.ts';
@@ -19,7 +20,6 @@ const REQUESTS_PER_SECOND = 100;
 const MAX_TEST_MS = 240_000;
 const GUIDE = 'docs/rolling-deploy.md';
 const [SCRIPT] = blocksUnder(GUIDE, '## 1. Declare the job', 'sh');
-const [DEPLOY_JOB] = blocksUnder(GUIDE, '## 1. Declare the job', 'json');
 const DEPLOY = withShortWatch(blocksUnder(GUIDE, '## 2. Deploy', 'sh')[0]);
 const REBOOT = withShortWatch(blocksUnder(GUIDE, '## Rolling reboot', 'sh')[0]);
 

@@ -11,7 +11,9 @@ const [FORM_ENCRYPTED] = blocksUnder('README.md', '## Form a cluster', 'sh');
 const [INSTALL = ''] = FORM_ENCRYPTED.split('\n');
 const [FORM_PLAIN] = blocksUnder('docs/encryption.md', '## Plain clusters', 'sh');
 const [ALLOW_PLAIN = '', START_FIRST_HOST = ''] = FORM_PLAIN.split('\n');
-const [JOIN_BY_ADDRESS = '', JOIN_WITH_TOKEN = ''] = blocksUnder(GUIDE, '## Add a host', 'sh')[0].split('\n');
+const [JOIN = '', JOIN_WITH_TOKEN = ''] = blocksUnder(GUIDE, '## Add a host', 'sh')[0].split('\n');
+/** Uses the command's other name, as the README does. */
+const JOIN_BY_ADDRESS = JOIN.replace('sudo reeve', 'sudo agent');
 const [RENAME] = blocksUnder(GUIDE, '## Rename a host', 'sh');
 const [REMOVE] = blocksUnder(GUIDE, '## Remove a host permanently', 'sh');
 const [MOVE] = blocksUnder(GUIDE, '## Move a host to another cluster', 'sh');

@@ -4,6 +4,7 @@ import { mkdirSync, readlinkSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { AGENT } from '../agents.ts';
+import { DEPLOY_JOB } from '../deploy-job.ts';
 import { blocksUnder } from '../guides.ts';
 import { publicJobs } from '../public-jobs.ts';
 import { until } from '../until.ts';
@@ -21,8 +22,7 @@ const HAPROXY_DEFAULTS = ['retries 0', 'timeout connect 9s', 'timeout server 9s'
 /** The failure detection of this profile tolerates a busy machine. */
 const PROFILE = { profile: 'lan' };
 
-const declared = (language: string): string =>
-  blocksUnder('docs/rolling-deploy.md', '## 1. Declare the job', language)[0];
+const [SCRIPT] = blocksUnder('docs/rolling-deploy.md', '## 1. Declare the job', 'sh');
 
 export type RollingOptions = Pick<SiteOptions, 'webs' | 'haproxy' | 'loopback' | 'rate' | 'usesSocket'> & {
   /** The path of another release's program. */
@@ -138,7 +138,7 @@ export class RollingSite {
     for (const release of RELEASES)
       mkdirSync(this.#path(host, `app/releases/${release}`), { recursive: true });
     symlinkSync(`releases/${FIRST_RELEASE}`, this.#path(host, 'app/current'));
-    writeFileSync(this.#path(host, 'switch-release.sh'), this.#adapted(host, declared('sh')), {
+    writeFileSync(this.#path(host, 'switch-release.sh'), this.#adapted(host, SCRIPT), {
       mode: 0o755,
     });
     // The stand-in only kills the web server, and this class starts it again. As with a systemd service of the type
@@ -157,7 +157,7 @@ export class RollingSite {
   }
 
   #startAgent(host: string): void {
-    const { checks, jobs } = JSON.parse(this.#adapted(host, declared('json')));
+    const { checks, jobs } = JSON.parse(this.#adapted(host, DEPLOY_JOB));
     // With this job, a broken release fails quickly.
     jobs['quick-deploy'] = { ...jobs.deploy, checks_timeout: '2s' };
     this.site.startAgent(
