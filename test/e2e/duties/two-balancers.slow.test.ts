@@ -13,7 +13,11 @@ import { Load } from '../../support/lab/load.ts';
 
 const GUIDE = 'docs/virtual-ip.md';
 const [SETUP] = blocksUnder(GUIDE, '## Two load balancers', 'sh');
-const [DECLARE_JOB, REBOOT = ''] = blocksUnder(GUIDE, '### Patching', 'sh');
+/** The reboot job of docs/rolling-deploy.md, whose `reboot_timeout` is the default. */
+const DECLARE_JOB = `echo '{ "jobs": { "reboot": { "run": "systemctl reboot", "reboot": true, "drain": true } } }' | sudo tee /etc/reeve/reboot.json
+sudo reeve reload
+`;
+const [REBOOT] = blocksUnder(GUIDE, '### Patching', 'sh');
 const [REPLACE] = blocksUnder(GUIDE, '### Replacing a balancer', 'sh');
 const VIRTUAL_IP = '10.0.0.100';
 const MAX_RUN_MS = 300_000;
