@@ -5,7 +5,7 @@ import { CodedError, messageOf } from '../../base/errors.ts';
 import { VERSION } from '../../base/release.ts';
 import { RELAY_SOCKETS } from '../../system/systemd/service-restart.ts';
 import { holdPort } from './hold-port.ts';
-import type { FromPredecessor, FromSuccessor, Handover, RelayGreeting } from './messages.ts';
+import type { FromPredecessor, FromSuccessor, Handover, KeyCheck, RelayGreeting } from './messages.ts';
 import { type SocketPartner, socketPartner } from './socket-partner.ts';
 
 /** The handover contains the encryption keys. */
@@ -51,11 +51,11 @@ export class Relay {
   }
 
   /** Offers the state to every agent that starts, until one of them runs. */
-  async awaitNew(uid: number): Promise<void> {
+  async awaitNew(uid: number, keyCheck: KeyCheck): Promise<void> {
     this.failure = undefined;
     this.isRunning = false;
     await this.#listen(this.#sockets.new, uid, (agent) =>
-      this.#serve(agent).catch((error: unknown) => {
+      this.#serve(agent, keyCheck).catch((error: unknown) => {
         this.failure = messageOf(error);
         this.#holdPort();
       }),
@@ -69,7 +69,7 @@ export class Relay {
     await this.#freePort();
   }
 
-  async #serve(agent: SocketPartner): Promise<void> {
+  async #serve(agent: SocketPartner, keyCheck: KeyCheck): Promise<void> {
     if (this.#inheritance === undefined) return;
     const { identity: before, handover } = this.#inheritance;
     const next = async (): Promise<FromSuccessor> => {
@@ -83,7 +83,7 @@ export class Relay {
         'ERR_RESTART',
         `the unit changes this member from ${before} to ${first.identity}. To change the name or address, use 'systemctl restart reeve', so that the agent leaves the cluster first`,
       );
-    agent.send({ type: 'start', handover } satisfies FromPredecessor);
+    agent.send({ type: 'start', handover, keyCheck } satisfies FromPredecessor);
     await next();
     await this.#freePort();
     agent.send({ type: 'released' } satisfies FromPredecessor);

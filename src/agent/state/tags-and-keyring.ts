@@ -3,7 +3,7 @@
 import * as s from '../../api/schema.ts';
 import { decodeBase64, encodeBase64 } from '../../base/base64.ts';
 import type { Millis } from '../../base/machine.ts';
-import type { Stores } from '../../system/platform/stores.ts';
+import type { RestartState, Stores } from '../../system/platform/stores.ts';
 import type { Unsaved, WriteReport } from '../../system/platform/writer.ts';
 import { within } from '../../system/timers.ts';
 import { readKeyringFile, writeKeyringFile } from '../config/files/keyring-file.ts';
@@ -49,6 +49,15 @@ export const KEYRING_FILE: Format<Keys> = {
   fromTexts: (texts) => texts.map(decodeBase64),
 };
 
+function restartKeyOf({ what }: WriteReport): string {
+  return `unsaved-${what}`;
+}
+
+/** True if the previous process has passed on a value that is newer than the file at `path`. */
+export function unsavedIn(state: RestartState, path: string, format: WriteReport): boolean {
+  return s.parse(CARRIED, state[restartKeyOf(format)])?.path === path;
+}
+
 /** Returns undefined if `path` is empty. */
 export function savedFile<T>(stores: Stores, path: string, format: Format<T>): SavedFile<T> | undefined {
   if (path === '') return undefined;
@@ -70,7 +79,7 @@ export function savedFile<T>(stores: Stores, path: string, format: Format<T>): S
     return writer.write((signal) => format.write(path, value, signal));
   };
   const current = () => (writer.isPending ? { path, texts: latest } : undefined);
-  const carried = s.parse(CARRIED, stores.carry(`unsaved-${format.what}`, current));
+  const carried = s.parse(CARRIED, stores.carry(restartKeyOf(format), current));
   const inherited = carried?.path === path ? format.fromTexts(carried.texts) : undefined;
   if (inherited !== undefined) void write(inherited);
   return {

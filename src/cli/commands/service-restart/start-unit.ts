@@ -1,3 +1,4 @@
+import type { KeyCheck } from '../../../agent/restart/messages.ts';
 import type { Relay } from '../../../agent/restart/relay.ts';
 import { runProgram } from '../../../system/programs/run-program.ts';
 import { SERVICE_UNIT, systemctl, unitProperties } from '../../../system/systemd/systemctl.ts';
@@ -18,11 +19,11 @@ export interface StartFailure {
  * Starts the unit, and lets its agent take the state from the relay. After a failure the unit is stopped, so that systemd
  * does not retry.
  */
-export async function startUnit(relay: Relay): Promise<StartFailure | undefined> {
+export async function startUnit(relay: Relay, keyCheck: KeyCheck): Promise<StartFailure | undefined> {
   const before = await unitProperties('InvocationID', 'User', 'DynamicUser');
   // A dynamic user has no ID before the start, so that agent rejoins from its snapshot.
   const inherits = relay.hasState && before.DynamicUser !== 'yes';
-  if (inherits) await relay.awaitNew(await uidOf(before.User));
+  if (inherits) await relay.awaitNew(await uidOf(before.User), keyCheck);
   else await relay.close();
   const until = performance.now() + MAX_START_MS;
   let job: 'running' | 'done' | 'failed' = 'running';
