@@ -10,7 +10,7 @@ import { fixable, warn } from '../../base/message.ts';
 import { startTimer } from '../../system/timers.ts';
 import type { SetupContext, SetupFlags } from '../context.ts';
 import { refuseAbsentMember } from '../former-cluster/absent-member.ts';
-import { refuseMember } from '../former-cluster/former-cluster.ts';
+import { checkBeforeAdmission } from '../former-cluster/former-cluster.ts';
 import { type AgentState, type Host, readHost } from '../host/host.ts';
 import { type Miss, probe } from '../join/probe.ts';
 import type { JoinToken } from '../join/token.ts';
@@ -24,6 +24,8 @@ export interface AdmissionRequest {
   readonly host: Host;
   readonly agent: AgentState | undefined;
   readonly flags: SetupFlags & { readonly 'new-cluster': boolean };
+  /** The join addresses on the command line. */
+  readonly entries: readonly string[];
   /** The given addresses that have refused this host. */
   readonly misses: readonly Miss[];
   readonly waitMs: number;
@@ -38,7 +40,7 @@ export async function joinByAdmission(
   const { host, agent, flags } = request;
   // The operator must not admit a host that would then refuse the key.
   if (agent !== undefined) refuseOtherCluster(agent, undefined);
-  if (flags['new-cluster']) refuseMember(host, agent);
+  if (flags['new-cluster']) checkBeforeAdmission(host, agent, request.entries, context);
   else await refuseAbsentMember(host, agent, 'join');
   const interrupted = context.interrupted('SIGHUP');
   // The agent has no live peer, and holds the only port that the members' firewalls are known to allow.

@@ -30,7 +30,7 @@ import {
   statePath,
 } from '../host/saved-state.ts';
 import { hasPeers } from '../join/key-advice.ts';
-import { entriesOf, fileEntries, JOIN_KEYS, leadsToCluster } from '../plan/join-addresses.ts';
+import { entriesOf, fileEntries, JOIN_KEYS, leadsToCluster, literalAddress } from '../plan/join-addresses.ts';
 import { isSameCluster, keySetting, keysOf } from '../plan/replace-key.ts';
 import type { SetupRequest } from '../request.ts';
 import { releaseFormerServers } from './former-servers.ts';
@@ -74,7 +74,7 @@ export function startsAfresh(facts: Facts, request: SetupRequest): boolean {
 }
 
 /** Throws if `-new-cluster` would take a member out of its cluster. */
-export function refuseMember(host: Host, agent: AgentState | undefined): void {
+function refuseMember(host: Host, agent: AgentState | undefined): void {
   const peers = [...(agent?.peers ?? []), ...(hasSavedPeers(host) ? savedPeers(host) : [])];
   if (peers.length > 0) {
     const start = agent === undefined ? 'start its agent and ' : '';
@@ -99,7 +99,37 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined, requ
       "If it is the agent's file, delete it, and repeat this command.",
       "Otherwise, correct 'snapshot_path' or 'state_dir'.",
     );
-  const blockers = foreignSettings(host, request);
+  refuseBlockers(foreignSettings(host, request));
+}
+
+/**
+ * Applies the refusals of `-new-cluster` before an admission. Without the key, nothing shows whether an IP address is a
+ * member's, so those addresses only get a warning, which the operator can act on during the wait.
+ *
+ * @param entries the join addresses on the command line
+ */
+export function checkBeforeAdmission(
+  host: Host,
+  agent: AgentState | undefined,
+  entries: readonly string[],
+  context: SetupContext,
+): void {
+  refuseMember(host, agent);
+  const isGiven = (entry: string): boolean => entries.includes(entry);
+  refuseBlockers(
+    foreignAddresses(host, (entry) => isGiven(entry) || literalAddress(entry, host) !== undefined),
+  );
+  const given = entries.map((entry) => literalAddress(entry, host) ?? entry);
+  const doubtful = foreignAddresses(host, (entry) => given.includes(literalAddress(entry, host) ?? entry));
+  if (doubtful.length === 0) return;
+  warn(
+    context,
+    `the join fails unless every address in ${doubtful.join(' and ')} belongs to a member of the new cluster.`,
+    'Remove any other address before you admit this host.',
+  );
+}
+
+function refuseBlockers(blockers: readonly string[]): void {
   if (blockers.length === 0) return;
   throw fixable(
     "The configuration still has the former cluster's key or addresses, so nothing was changed.",
@@ -109,17 +139,22 @@ export function refuseNewCluster(host: Host, agent: AgentState | undefined, requ
 
 /** Names the former cluster's key and join addresses that come from the operator's own files, flags or variables. */
 function foreignSettings(host: Host, request: SetupRequest): string[] {
+  const addresses = foreignAddresses(
+    host,
+    (entry) => request.mode !== 'init' && leadsToCluster(entry, host, request),
+  );
+  return hasForeignKey(host, request) ? [keySetting(host), ...addresses] : addresses;
+}
+
+function foreignAddresses(host: Host, isCurrent: (entry: string) => boolean): string[] {
   const fragment = join(host.directory, FRAGMENT_NAME);
-  const isCurrent = (entry: string): boolean =>
-    request.mode !== 'init' && leadsToCluster(entry, host, request);
-  const addresses = JOIN_KEYS.flatMap((key) => {
+  return JOIN_KEYS.flatMap((key) => {
     const current = fileEntries(host, key).filter(({ value }) => entriesOf(value).every(isCurrent));
     return (host.config.merged.origins.get(key) ?? [])
       .filter(({ source, at }) => source !== 'default' && !at.startsWith(`${fragment}:`))
       .filter(({ at }) => !current.some((entry) => entry.at === at))
       .map(({ at }) => `the setting '${key}' (${at})`);
   });
-  return hasForeignKey(host, request) ? [keySetting(host), ...addresses] : addresses;
 }
 
 function hasForeignKey({ config: { encryptKey }, launch }: Host, request: SetupRequest): boolean {

@@ -98,7 +98,7 @@ export function leadsToCluster(entry: string, host: Host, { entries, answer }: J
 }
 
 /** Returns `IP:PORT`, or undefined if the entry is a DNS name or another source. */
-function literalAddress(entry: string, { config }: Host): string | undefined {
+export function literalAddress(entry: string, { config }: Host): string | undefined {
   const { port } = config.bind;
   // Serf accepts NAME/ADDRESS.
   const text = entry.trim().replace(/^[^/:]+\//, '');

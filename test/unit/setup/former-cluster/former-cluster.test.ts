@@ -1,7 +1,10 @@
 import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
+import { checkBeforeAdmission } from '../../../../src/setup/former-cluster/former-cluster.ts';
+import { readHost } from '../../../../src/setup/host/host.ts';
 import { sleep } from '../../../../src/system/timers.ts';
 import { needs } from '../../../support/machine.ts';
+import { fakeContext } from '../../cli/fake-context.ts';
 import { FakeHost, KEY, SEED, TOKEN } from '../fake-host.ts';
 
 // The commands reach systemd, other processes and the network only through these functions. `FakeHost` scripts them.
@@ -196,5 +199,26 @@ describe('join -new-cluster', () => {
     host.write('seeds.json', { retry_join: [SEED] });
     await host.succeed('join', '-new-cluster', word);
     expect(readdirSync(host.path('../state'))).toEqual(['handler-members.jsonl']);
+  });
+});
+
+describe('join -new-cluster before an admission', () => {
+  async function warningsWith(seeds: readonly string[]): Promise<string> {
+    const { directory } = hostThatLeft({ retry_join: seeds });
+    const { context, outcome } = fakeContext();
+    checkBeforeAdmission(await readHost(directory, context), undefined, [SEED], context);
+    return outcome().stderr;
+  }
+
+  it('refuses a join address that would be refused afterwards', async () => {
+    await expect(warningsWith(['old.example'])).rejects.toThrow(/Remove the setting 'retry_join'/);
+  });
+
+  it('names an IP address that may or may not be in the new cluster', async () => {
+    expect(await warningsWith([SEED, '10.0.9.1'])).toMatch(/fails unless .*'retry_join' \(\S+agent.json:1\)/);
+  });
+
+  it('accepts the given address', async () => {
+    expect(await warningsWith([`${SEED}:7946`])).toBe('');
   });
 });
