@@ -19,16 +19,24 @@ const REMEDIES = {
   ],
 } as const;
 
+type Kind = keyof typeof REMEDIES;
+
 /**
  * For an agent, or a node of the library, that has no key.
  *
  * @throws CodedError `ERR_NO_GOSSIP_KEY` unless it binds a loopback address, or the operator allows a plain cluster
  */
-export function requirePlainConsent(kind: keyof typeof REMEDIES, bindIp: string, env: Environment): void {
+export function requirePlainConsent(kind: Kind, bindIp: string, env: Environment): void {
+  const refusal = plainRefusal(kind, bindIp, env);
+  if (refusal !== undefined) throw refusal;
+}
+
+/** Returns the error that `requirePlainConsent` would throw. */
+export function plainRefusal(kind: Kind, bindIp: string, env: Environment): FixableError | undefined {
   const bytes = ipBytes(bindIp);
   const ip = (bytes && ipText(bytes)) ?? bindIp;
-  if (isLoopbackIp(ip) || env[PLAIN_VARIABLE] === '1' || hasPlainFile()) return;
-  throw new FixableError('ERR_NO_GOSSIP_KEY', [
+  if (isLoopbackIp(ip) || env[PLAIN_VARIABLE] === '1' || hasPlainFile()) return undefined;
+  return new FixableError('ERR_NO_GOSSIP_KEY', [
     `The ${kind} does not start, because it has no gossip key and would listen on ${ip}. Any host that reaches it could join its cluster and send it events.`,
     ...REMEDIES[kind],
   ]);

@@ -27,6 +27,25 @@ describe.skipIf(hasConsent)('an agent without a key or consent', () => {
     expect([...(await agent.members()).keys()]).toEqual(['trial']);
   });
 
+  it('is not promised a start by config check', async () => {
+    const { code, stdout } = await reeveCli(['config', 'check', folderOfTest()], { env: NO_CONSENT });
+    expect([code, stdout]).toEqual([0, expect.stringMatching(/^ok: no errors .* but .*REEVE_PLAIN=1/)]);
+  });
+
+  it.each([
+    ['neither', '', 1, /no gossip key.*would not start/s],
+    ['consent', '1', 0, /^ok: an agent would start/],
+  ])("is judged by config check with the running agent's variables: %s", async (_, consent, code, text) => {
+    const config = join(folderOfTest(), 'agent.json');
+    writeFileSync(config, '{ "bind": "127.138.73.3" }');
+    const flags = ['-node=web', `-config-file=${config}`, '-rpc-addr=none'];
+    const agent = spawnReeve(['run', ...flags], { env: { REEVE_PLAIN: consent } });
+    await until(() => agent.output().includes('agent running'), { context: agent.output });
+    writeFileSync(config, '{ "bind": "192.0.2.1" }');
+    const result = await reeveCli(['config', 'check', config], { env: NO_CONSENT });
+    expect([result.code, result.stdout + result.stderr]).toEqual([code, expect.stringMatching(text)]);
+  });
+
   it('does not replace a running agent', async () => {
     const config = join(folderOfTest(), 'agent.json');
     const rpc = '-rpc-addr=127.138.73.2:7373';

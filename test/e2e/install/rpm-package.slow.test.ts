@@ -46,7 +46,7 @@ it.skipIf(LACK !== undefined)(
     expect(said.split('\n')).toEqual([
       expect.stringMatching(/^reeve v\d/),
       'reeve',
-      expect.stringMatching(/^ok: an agent would start/),
+      expect.stringMatching(/^ok: /),
       'enabled',
       '{"node_name":"mine"}',
       'etc/reeve',
