@@ -64,7 +64,9 @@ export function nextStartFeature(
       const isPassedOn =
         next.values.keyring_file === started.values.keyring_file &&
         stores.problems().some(({ what }) => what === KEYRING_FILE.what);
-      if (found?.refusesRestart && !isPassedOn) return found.problem;
+      // It also passes on the keys that this process has kept from a unit that lost them. A repaired unit needs that restart.
+      const isKept = !hasGossipKey(started) && !hasGossipKey(next);
+      if (found?.refusesRestart && !isPassedOn && !isKept) return found.problem;
       // Until the rule is recorded, the state of an upgraded member keeps it open without the file.
       const wouldClose = plainRule?.lacksFile() && plainRule.isRecorded && !hasGossipKey(next);
       return wouldClose && peers() !== 'none' ? FILE_MISSING : undefined;

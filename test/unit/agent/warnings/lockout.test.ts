@@ -60,3 +60,15 @@ it.each([
     expect(obstacle?.text.includes('plain is missing') ?? false).toBe(isRefused);
   },
 );
+
+it('allows the restart of an agent that has kept a key which its unit had lost, but still warns', async () => {
+  const config = configWith(undefined);
+  const host = {
+    config: () => config,
+    cluster: { installedKeys: () => [key(1)], peerHealth: () => ({ live: 2 }) },
+    stores: { problems: () => [] },
+  };
+  const files = { paths: [], onDisk: config, refreshProblems: async () => undefined };
+  const feature = nextStartFeature(host as never, files, undefined);
+  expect([await feature.restartObstacle(), feature.problems()]).toMatchObject([undefined, [{ what: 'key' }]]);
+});
