@@ -113,10 +113,10 @@ async function confirmMembers(
   const members = await withAgent(context, flags, (client) => client.members());
   const alive = new Set(members.filter(({ status }) => status === 'alive').map(({ name }) => name));
   for (const name of names.intersection(alive)) context.out.line(`'${printable(name)}' is already a member.`);
-  const strangers = [...names.difference(alive)];
-  if (strangers.length === 0) return;
+  const unlisted = [...names.difference(alive)];
+  if (unlisted.length === 0) return;
   throw fixable(
-    `'join' has succeeded on ${printable(listed(strangers))} without an admission, but this host lists no such live member.`,
+    `'join' has succeeded on ${printable(listed(unlisted))} without an admission, but this host lists no such live member.`,
     "Check that 'join' was given an address in this host's cluster.",
   );
 }
