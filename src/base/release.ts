@@ -2,7 +2,7 @@
  * reeve's version, which must equal the version in package.json. The version is duplicated here so that no
  * file has to be read at run time, even in a bundle.
  */
-export const VERSION = '3.0.0';
+export const VERSION = '4.0.0';
 
 /** The program name. It identifies reeve agents in lists that also contain other agents, such as Serf agents. */
 export const PROGRAM = 'reeve';
