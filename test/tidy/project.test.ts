@@ -31,7 +31,7 @@ describe('test files', () => {
 
   it('against the real serf are called so', () => {
     const misnamed = pathsBelow('test/interop', '.test.ts').filter(
-      (path) => !path.endsWith('.interop.test.ts'),
+      (path) => !/\.interop(?:\.waiting)?\.test\.ts$/.test(path),
     );
     expect(misnamed).toEqual([]);
   });
