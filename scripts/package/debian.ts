@@ -42,6 +42,16 @@ export const DESCRIPTION = `Cluster membership agent compatible with Serf
  .
  The package includes its own Node.js runtime.`;
 
+/**
+ * The conffiles, with their sources in packaging/. Never change their bytes: dpkg would stop at a prompt on every host that
+ * has edited or deleted one. To change what a new host gets, edit debian/reeve.json, which postinst installs.
+ */
+export const CONFFILES = [
+  { path: '/etc/needrestart/conf.d/reeve.conf', source: 'needrestart.conf', mode: 0o644 },
+  // The configuration may contain encryption keys.
+  { path: '/etc/reeve/reeve.json', source: 'debian/reeve.json.conffile', mode: 0o600 },
+] as const;
+
 /** Writes a Debian package that contains `executable` to `out`. `root` is an empty staging folder. */
 export async function writeDebianPackage(
   executable: string,
@@ -72,9 +82,9 @@ export async function writeDebianPackage(
   add('lib/systemd/system/reeve-drain.service', drain.replace('exec reeve ', 'exec /usr/bin/reeve '));
   const generator = readFileSync(join(ROOT, 'packaging/reeve-drain-generator'));
   add('lib/systemd/system-generators/reeve-drain-generator', generator, 0o755);
-  // Restrict access to the configuration file, because it may contain encryption keys.
-  add('etc/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')), 0o600);
-  add('etc/needrestart/conf.d/reeve.conf', readFileSync(join(ROOT, 'packaging/needrestart.conf')));
+  for (const { path, source, mode } of CONFFILES)
+    add(path, readFileSync(join(ROOT, 'packaging', source)), mode);
+  add('usr/share/reeve/reeve.json', readFileSync(join(debian, 'reeve.json')));
 
   const completion = (shell: string): string =>
     execFileSync(release.program, ['completion', shell], { encoding: 'utf8' });
@@ -120,7 +130,7 @@ export async function writeDebianPackage(
   for (const script of ['preinst', 'postinst', 'prerm', 'postrm']) {
     add(`DEBIAN/${script}`, maintainerScript(script), 0o755);
   }
-  add('DEBIAN/conffiles', '/etc/needrestart/conf.d/reeve.conf\n/etc/reeve/reeve.json\n');
+  add('DEBIAN/conffiles', CONFFILES.map(({ path }) => `${path}\n`).join(''));
   const architecture = ARCHITECTURES[release.arch];
   if (architecture === undefined) throw new Error(`Debian has no name for the processor ${release.arch}.`);
   const files = readdirSync(root, { recursive: true, withFileTypes: true })

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { DESCRIPTION, type Release } from './debian.ts';
 import { maintainerScript } from './maintainer-script.ts';
@@ -50,6 +50,8 @@ export function writeRpm(
     renameSync(join(root, from), join(root, to));
   }
   for (const path of DEBIAN_ONLY) rmSync(join(root, path), { recursive: true });
+  // RPM never prompts for a changed configuration file, so it can own the current one.
+  writeFileSync(join(root, 'etc/reeve/reeve.json'), readFileSync(join(root, 'usr/share/reeve/reeve.json')));
   const [summary = '', ...description] = DESCRIPTION.split('\n').map((line) =>
     line.trim().replace(/^\.$/, ''),
   );
