@@ -77,8 +77,15 @@ export function errorText(error: unknown, hasLayout: boolean, label = 'Error: ')
   return text.startsWith('Error ') ? text : label + uncapitalized(text);
 }
 
+export const WARNING_LABEL = 'Warning: ';
+
 export function warn(reader: Reader, ...[problem, ...fixes]: Message): void {
-  reader.out.error(layOut([`Warning: ${printable(problem)}`, ...fixes.map(printable)], isForPerson(reader)));
+  reader.out.error(layOut([warningLine(printable(problem)), ...fixes.map(printable)], isForPerson(reader)));
+}
+
+/** Returns a warning as one line, for a log, JSON or the RPC port. */
+export function warningLine(...parts: Message): string {
+  return WARNING_LABEL + parts.join(' ');
 }
 
 /** Lets a sentence follow a colon or a semicolon. An abbreviation keeps its capitals. */

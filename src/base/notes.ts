@@ -1,6 +1,6 @@
 // The notes of a configuration check, a reload or a recipe. They become text only where they are printed or sent.
 
-import type { Message } from './message.ts';
+import { type Message, warningLine } from './message.ts';
 
 export interface Warning {
   /** Identifies the kind of warning for the code that selects among them. It is not shown. */
@@ -26,5 +26,5 @@ export function noteParts(note: Note): Message {
 
 /** Returns the note as one line, for a log, JSON or the RPC port. */
 export function noteText(note: Note): string {
-  return typeof note === 'string' ? note : `Warning: ${note.parts.join(' ')}`;
+  return typeof note === 'string' ? note : warningLine(...note.parts);
 }

@@ -1,3 +1,4 @@
+import { warn } from '../base/message.ts';
 import { bytesOfText } from '../base/bytes.ts';
 import { payloadAdvice } from '../servers/rpc/client/advice.ts';
 import { type CommandContext, failure, usageError } from './command.ts';
@@ -19,8 +20,7 @@ export async function readPayload(
 ): Promise<Uint8Array | null> {
   if (!stdin) {
     if (text === undefined && isOperatorCall(context) && context.hasPipedInput?.())
-      context.out.error(
-        `Warning: standard input is not read, so the ${kind} has no payload. To send it, run: ${context.program} ${kind} -stdin NAME`,
+      warn(context, `standard input is not read, so the ${kind} has no payload.`, `To send it, run: ${context.program} ${kind} -stdin NAME`,
       );
     if (text === undefined) return null;
     if (['-', '-stdin', '--stdin'].includes(text))

@@ -1,4 +1,4 @@
-import { isSerf } from '../../base/message.ts';
+import { isSerf, warn } from '../../base/message.ts';
 import { nearest } from '../../base/suggest.ts';
 import type { MemberInfo } from '../../events/event.ts';
 import { type CommandContext, defineCommand, EXIT, explained, usageError, withAgent } from '../command.ts';
@@ -41,8 +41,9 @@ export const command = defineCommand({
 function warnIfIneffective(
   name: string,
   members: readonly MemberInfo[],
-  { out, program, screen }: CommandContext,
+  context: CommandContext,
 ): void {
+  const { out, program, screen } = context;
   const known = members.find((member) => member.name === name);
   if (known === undefined) {
     const near = nearest(
@@ -56,10 +57,9 @@ function warnIfIneffective(
       : ', so no member was removed from the list. Duties no longer count a former member of that name.';
     out.error(`No member is called '${name}'${effect}${meant} '${program} members' lists all members.`);
   } else if (known.status === 'alive') {
-    out.error(
-      `Warning: '${name}' is alive, so force-leave has no lasting effect: the member rejoins at once. ` +
-        `Run '${program} leave' on the host of the member. If the host is compromised, block the host in the firewall, ` +
-        'run force-leave -prune once the member is marked as failed, and then rotate the encryption key.',
+    warn(context,
+      `'${name}' is alive, so force-leave has no lasting effect: the member rejoins at once.`,
+        `Run '${program} leave' on the host of the member.`, 'If the host is compromised, block the host in the firewall, run force-leave -prune once the member is marked as failed, and then rotate the encryption key.',
     );
   }
 }

@@ -1,3 +1,4 @@
+import { WARNING_LABEL } from '../../base/message.ts';
 import { type Clock, sleep } from '../../system/platform/clock.ts';
 import { lastLine, type ProgramWork } from '../../system/scripts/handler-run.ts';
 import type { ScriptRun } from '../../system/scripts/outcome.ts';
@@ -17,7 +18,7 @@ const ABANDON_GRACE_MS = 500;
  */
 const LEASE_GRACE_SHARE = 1 / 16;
 /** If a program succeeds and its last line on stderr matches this pattern, the agent logs the line as a warning. */
-const WARNING = /^: Warning: (.+)/;
+const WARNING = new RegExp(`^: ${WARNING_LABEL}(.+)`);
 const RETRY = { attempts: 0, backoffMs: 1_000, maxBackoffMs: 60_000, jitter: 0 };
 
 export interface NotifierParts {

@@ -1,3 +1,4 @@
+import { warn, partsOf } from '../../../base/message.ts';
 import { HISTORY_TYPES, type HistoryPage, type HistoryRequest } from '../../../api/history.ts';
 import { nearest } from '../../../base/suggest.ts';
 import { nameWord } from '../../../base/text.ts';
@@ -113,15 +114,16 @@ function spanOf(since: string, until: string): Pick<HistoryRequest, 'since' | 'u
  * the entries, and each warning is printed only once.
  */
 function printer(
-  { out, screen }: CommandContext,
+  context: CommandContext,
   format: OutputFormat,
   isStream: boolean,
 ): (page: HistoryPage) => void {
+  const { out, screen } = context;
   const text = new HistoryText(palette(screen.colours));
   const printed = new Set<string>();
   let isFirst = true;
   return (page) => {
-    for (const warning of page.warnings) if (!printed.has(warning)) out.error(`Warning: ${warning}`);
+    for (const warning of page.warnings) if (!printed.has(warning)) warn(context, ...partsOf(warning));
     printed.clear();
     for (const warning of page.warnings) printed.add(warning);
     if (format === 'json' && isStream) {

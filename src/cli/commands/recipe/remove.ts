@@ -27,7 +27,7 @@ import { applyStep } from './apply.ts';
 import { clusterOf } from './cluster.ts';
 import { RECIPE_FLAGS } from './flags.ts';
 import { LOADER } from './loader.ts';
-import { unlistedWarnings } from './unlisted.ts';
+import { warnOfUnlisted } from './unlisted.ts';
 
 const FLAGS = {
   ...RECIPE_FLAGS,
@@ -120,7 +120,7 @@ async function removeRecipe(
   if (spec !== undefined && keepsList) {
     const includesAbsent = true;
     const cluster = await clusterOf(directory, context, includesAbsent);
-    for (const line of await unlistedWarnings(spec, cluster)) context.out.error(line);
+    await warnOfUnlisted(spec, cluster, context);
   }
 
   // Clean the target file before deleting the recipe's files, so that a failure leaves everything unchanged.

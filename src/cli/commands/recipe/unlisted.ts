@@ -1,3 +1,5 @@
+import { type CommandContext } from '../../command.ts';
+import { warn } from '../../../base/message.ts';
 import { SERVICES_TAG } from '../../../api/services.ts';
 import { ipText } from '../../../base/address.ts';
 import { messageOf } from '../../../base/errors.ts';
@@ -17,15 +19,18 @@ import { printable } from '../../style.ts';
 import type { ClusterState } from './cluster.ts';
 
 /** Warns of the members that have no line in a recipe's file, because nothing adds them once the recipe is removed. */
-export async function unlistedWarnings(
+export async function warnOfUnlisted(
   spec: RendererSpec,
   cluster: ClusterState | undefined,
-): Promise<readonly string[]> {
-  const unknown = (who: string, why: string): string =>
-    `Warning: ${who} may have no line in ${spec.target} (${why}). Check the file.`;
+  context: CommandContext,
+): Promise<void> {
+  const warnOfUnknown = (who: string, why: string): void =>
+    warn(context, `${who} may have no line in ${spec.target} (${why}).`, 'Check the file.');
   const isAdopted = spec.block?.missing !== undefined;
-  if (cluster === undefined)
-    return isAdopted ? [unknown('absent or drained members', 'no agent answered')] : [];
+  if (cluster === undefined) {
+    if (isAdopted) warnOfUnknown('absent or drained members', 'no agent answered');
+    return;
+  }
   const { filter } = spec.policy;
   const stopped = cluster.members.filter(
     (member) =>
@@ -38,19 +43,13 @@ export async function unlistedWarnings(
   try {
     const lines = isAdopted ? await missingLines(spec, cluster) : missingNames(spec, cluster);
     const effect = isAdopted ? 'get no requests until you add it' : 'nothing adds one if they return';
-    return [
-      ...(lines.length === 0
-        ? []
-        : [
-            `Warning: these absent or drained members have no line in ${spec.target}, and ${effect}:`,
-            ...lines,
-          ]),
-      ...(stopped.length === 0
-        ? []
-        : [unknown(listed(stopped.map(({ name }) => name)), 'the services of a stopped agent are unknown')]),
-    ];
+    if (lines.length > 0)
+      warn(context, `these absent or drained members have no line in ${spec.target}, and ${effect}:`);
+    for (const line of lines) context.out.error(line);
+    if (stopped.length > 0)
+      warnOfUnknown(listed(stopped.map(({ name }) => name)), 'the services of a stopped agent are unknown');
   } catch (error) {
-    return [unknown('absent or drained members', messageOf(error))];
+    warnOfUnknown('absent or drained members', messageOf(error));
   }
 }
 

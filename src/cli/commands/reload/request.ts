@@ -1,6 +1,6 @@
 import { RELOAD_DURING_RESTART, type ReloadRecord, STOP_AND_START } from '../../../api/reload.ts';
 import { CodedError, messageOf } from '../../../base/errors.ts';
-import { isForPerson, layOut, partsOf } from '../../../base/message.ts';
+import { isForPerson, layOut, partsOf, WARNING_LABEL, warningLine } from '../../../base/message.ts';
 import { briefConfigError } from '../../../servers/rpc/client/advice.ts';
 import { ifSupported } from '../../../servers/rpc/client/if-supported.ts';
 import { sleep, within } from '../../../system/timers.ts';
@@ -59,8 +59,9 @@ export function showReload(record: ReloadRecord, context: CommandContext): void 
   for (const line of reloadLines(record, context.program)) context.out.line(line);
 }
 
+/** The agent labels the warnings of its configuration check, but not its remarks. */
 export function warningsOf({ warnings }: ReloadRecord): string[] {
-  return warnings.map((warning) => `Warning: ${warning.replace(/^Warning: /, '')}`);
+  return warnings.map((warning) => warning.startsWith(WARNING_LABEL) ? warning : warningLine(warning));
 }
 
 export function reloadLines(record: ReloadRecord, program: string): string[] {

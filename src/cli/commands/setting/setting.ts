@@ -1,3 +1,4 @@
+import { warn, partsOf } from '../../../base/message.ts';
 import {
   DEFAULT_SETTING_TIMEOUT_MS,
   MAX_SETTING_TIMEOUT_MS,
@@ -24,7 +25,6 @@ import { positiveDuration } from '../../duration-flag.ts';
 import { FORMAT_FLAGS, outputFormat, RPC_FLAGS } from '../../flags.ts';
 import { goJson } from '../../format.ts';
 import { operatorName } from '../../operator.ts';
-import { printable } from '../../style.ts';
 import { readValue } from './stdin.ts';
 import { changeText, listText } from './text.ts';
 
@@ -82,7 +82,7 @@ export const command = defineCommand({
         ? explained('Error deleting the setting', client.call('setting-delete', request))
         : explained('Error changing the setting', client.call('setting-set', { ...request, value })));
       context.out.line(isJson ? goJson(change) : changeText(change));
-      warn(isJson ? joinWarnings(change) : change.warnings, context);
+      showWarnings(isJson ? joinWarnings(change) : change.warnings, context);
       return isComplete(change) ? EXIT.ok : EXIT.answerMissing;
     });
   },
@@ -105,12 +105,12 @@ async function read(
   const list = await explained('Error reading the settings', client.call('settings'));
   if (wanted === undefined) {
     out.line(isJson ? goJson(list) : listText(list, new Date()));
-    if (!isJson) warn(list.warnings, context);
+    if (!isJson) showWarnings(list.warnings, context);
     return EXIT.ok;
   }
   const found = list.settings.find(({ key }) => key === wanted);
   if (found === undefined) {
-    warn(list.warnings, context);
+    showWarnings(list.warnings, context);
     const near = nearest(
       wanted,
       list.settings.map(({ key }) => key),
@@ -118,7 +118,7 @@ async function read(
     const hint = near === undefined ? "'reeve setting list' shows all keys" : `did you mean '${near}'?`;
     throw failure(`'${wanted}' is not set; ${hint}`);
   }
-  warn(joinWarnings(list), context);
+  showWarnings(joinWarnings(list), context);
   if (isJson) out.line(goJson(found));
   else out.data(bytesOfText(`${found.value}\n`));
   return EXIT.ok;
@@ -129,8 +129,8 @@ function joinWarnings({ warnings }: Pick<SettingChange, 'warnings'>): readonly s
   return warnings.filter((text) => text === SETTINGS_BEFORE_JOIN);
 }
 
-function warn(warnings: readonly string[], { out }: CommandContext): void {
-  for (const text of warnings) out.error(`Warning: ${printable(text)}`);
+function showWarnings(warnings: readonly string[], context: CommandContext): void {
+  for (const text of warnings) warn(context, ...partsOf(text));
 }
 
 /**

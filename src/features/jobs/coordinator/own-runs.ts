@@ -1,3 +1,4 @@
+import { warningLine } from '../../../base/message.ts';
 import type { RunSummary } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
@@ -20,7 +21,7 @@ const LINGER_MS = 10_000;
 /** The history lists at most this many unsuccessful targets per run. */
 const MAX_RECORDED_TARGETS = 20;
 const MAX_PREDECESSORS = 8;
-const UNSAVED_NOTE = 'Warning: The state of this run is not on disk yet';
+const UNSAVED_NOTE = warningLine('The state of this run is not on disk yet');
 /** How long a command waits for a new term to be saved. After that time, the run waits for the disk in the background. */
 const MAX_BEGIN_WAIT_MS = 2_000;
 

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { LOADER } from '../../../../src/cli/commands/recipe/loader.ts';
-import { unlistedWarnings } from '../../../../src/cli/commands/recipe/unlisted.ts';
+import { warnOfUnlisted } from '../../../../src/cli/commands/recipe/unlisted.ts';
 import { recipeDirectory } from '../../../../src/cli/entry.ts';
 import { serverOf } from '../../../../src/features/render/adopted/servers.ts';
 import { Adoption } from '../../../../src/features/render/adoption.ts';
@@ -245,8 +245,10 @@ describe.each<Kind>([
   test('prints the line of an absent member when the adoption ends', async () => {
     const { spec } = await new Site(kind, ONE).add();
     const members = [web(1), { ...web(2), status: 'left' } as const];
-    const [, ...lines] = await unlistedWarnings(spec, { self, members, services });
-    expect(lines).toEqual([expect.stringMatching(/server .*10.0.0.2:81;? # web2/)]);
+    const lines: string[] = [];
+    const context = { env: {}, screen: {}, out: { error: (line: string) => lines.push(line) } };
+    await warnOfUnlisted(spec, { self, members, services }, context);
+    expect(lines.slice(1)).toEqual([expect.stringMatching(/server .*10.0.0.2:81;? # web2/)]);
   });
 });
 

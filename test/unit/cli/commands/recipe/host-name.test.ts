@@ -15,7 +15,7 @@ it.each([
   ['a.corp.test', 'a.corp.test', 'corp.test', /^$/],
   ['a', '', '', /^$/],
 ])('host %j with the full name %j and the domain %j gets the warning %s', (host, full, domain, expected) => {
-  expect(hostNameWarning(host, full, domain) ?? '').toMatch(expected);
+  expect(hostNameWarning(host, full, domain)?.join(' ') ?? '').toMatch(expected);
 });
 
 it.each([
@@ -24,7 +24,7 @@ it.each([
   ['web2', '', /^$/],
   ['ip-10-0-0-2.cloud.test', '', /^$/],
 ])('web2 with the reverse name %j and the domain %j gets the warning %s', (full, domain, expected) => {
-  expect(reverseNameWarning('web2', full, domain) ?? '').toMatch(expected);
+  expect(reverseNameWarning('web2', full, domain)?.join(' ') ?? '').toMatch(expected);
 });
 
 it.each([
@@ -40,7 +40,7 @@ it.each([
     const lines = [];
     warnOfCloudInit(
       { recipe: { name }, target, files: [{ standing }] },
-      { out: { error: (line) => lines.push(line) } },
+      { env: {}, screen: {}, out: { error: (line) => lines.push(line) } },
     );
     expect(lines.join()).toMatch(expected);
   },
