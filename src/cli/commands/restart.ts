@@ -1,8 +1,8 @@
+import { missingPlainFile } from '../../api/earlier-texts.ts';
 import type { HealthRecord } from '../../api/health.ts';
 import { JOB_ID_VARIABLE } from '../../api/jobs.ts';
 import { lockoutText, scheduledText } from '../../api/restart.ts';
 import { warn } from '../../base/message.ts';
-import { PLAIN_FILE } from '../../base/plain-file.ts';
 import { ancestorVariable } from '../../system/programs/processes.ts';
 import { startTimer } from '../../system/timers.ts';
 import {
@@ -102,8 +102,8 @@ async function refuseClosing(
   flags: FlagValues<typeof RPC_FLAGS>,
   context: CommandContext,
 ): Promise<void> {
-  const missing = health?.problems.find(({ text }) => text.includes(`${PLAIN_FILE} is missing`));
-  if (health?.version !== '3.0.0' || missing === undefined) return;
+  const missing = health && missingPlainFile(health);
+  if (missing === undefined) return;
   const members = await withAgent(context, flags, (client) => client.members());
   if (members.filter(({ status }) => status !== 'left').length > 1)
     throw failure(`Error restarting: ${lockoutText(missing)}\nThe agent keeps running.`);

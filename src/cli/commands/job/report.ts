@@ -63,7 +63,7 @@ export async function printOutputs(
 /** Prints the status as one JSON document with one line per target. Returns false if an output is unavailable. */
 export async function printJson(
   link: AgentLink,
-  { version: _, targets: all, ...run }: RunStatus,
+  { version: _, isSuperseded: _isSuperseded, targets: all, ...run }: RunStatus,
   targets: readonly TargetRecord[],
   { out }: CommandContext,
 ): Promise<boolean> {

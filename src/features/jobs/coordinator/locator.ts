@@ -1,3 +1,4 @@
+import { saveNoteIn } from '../../../api/earlier-texts.ts';
 import { JOBS_TAG, MAX_JOB_TARGETS, RUN_ID, type TargetRecord } from '../../../api/jobs.ts';
 import { ownBuffer } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
@@ -202,7 +203,8 @@ export class Locator {
       const reply = await this.#peers.tryAsk(member, 'job-status', { id, offset, known: '' });
       targets.push(...(reply?.page?.targets ?? []));
     }
-    return targets.length === total ? { ...first, targets } : undefined;
+    const saveNote = first.saveNote ?? saveNoteIn(first.notes);
+    return targets.length === total ? { ...first, targets, ...(saveNote && { saveNote }) } : undefined;
   }
 }
 

@@ -21,7 +21,6 @@ const LINGER_MS = 10_000;
 /** The history lists at most this many unsuccessful targets per run. */
 const MAX_RECORDED_TARGETS = 20;
 const MAX_PREDECESSORS = 8;
-const UNSAVED_NOTE = warningLine('The state of this run is not on disk yet');
 /** How long a command waits for a new term to be saved. After that time, the run waits for the disk in the background. */
 const MAX_BEGIN_WAIT_MS = 2_000;
 
@@ -87,8 +86,9 @@ export class OwnRuns {
       isNewTerm && cancel === undefined
         ? 'The job starts when the run has been saved'
         : 'If that agent crashes first, the run may continue after the restart';
-    const note = `${UNSAVED_NOTE}, because ${term.coordinator} cannot save it: ${reason}. ${consequence}. The agent keeps retrying; see 'reeve health' on ${term.coordinator}.`;
-    return { ...saved, notes: [...notes, note] };
+    // A member of 3.0.0 recognizes this note by the words before the first comma.
+    const saveNote = warningLine(`The state of this run is not on disk yet, because ${term.coordinator} cannot save it: ${reason}. ${consequence}.`, `The agent keeps retrying; see 'reeve health' on ${term.coordinator}.`);
+    return { ...saved, notes: [...notes, saveNote], saveNote };
   }
 
   /** Returns the run's input, if this member has stored the input intact. */
@@ -162,12 +162,12 @@ export class OwnRuns {
   }
 
   /** Replaces this member's record of a run with the final state that a later coordinator has reported. */
-  adopt(later: SavedRun): void {
+  adopt({ saveNote, ...later }: SavedRun): void {
     const { id } = later.run.plan.request;
     const own = this.find(id);
     if (own === undefined || own.state === 'running' || !isSupersededBy(own.term, later.term)) return;
     this.#drop(this.#live.get(id));
-    const notes = later.notes.filter((note) => !note.startsWith(UNSAVED_NOTE));
+    const notes = later.notes.filter((note) => note !== saveNote);
     if (later.state !== 'running' && !this.#isStopped) void this.#store?.save({ ...later, notes });
   }
 

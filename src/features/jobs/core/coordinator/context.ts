@@ -27,6 +27,13 @@ export interface RunContext {
   recall(reply: JobReply<'job-store'>): void;
 }
 
+/** Why a run stops before every target has had its turn. */
+export interface RunFailure {
+  readonly reason: string;
+  /** True if a target has executed a later run. */
+  readonly isSuperseded?: boolean;
+}
+
 export interface SessionContext<Session = never> extends RunContext {
   /** The state with which this process began to coordinate the run. */
   readonly initial: SavedRun;
@@ -35,7 +42,7 @@ export interface SessionContext<Session = never> extends RunContext {
   /** If the run is stopping, returns the reason and whether running jobs must be terminated. Otherwise returns undefined. */
   stop(): { readonly reason: string; readonly kill: boolean } | undefined;
   /** Stops the run, regardless of `-max-failures`. */
-  fail(reason: string): void;
+  fail(failure: RunFailure): void;
   pollIntervalMs(): number;
   changed(session: Session): void;
   keepOutput(node: string, base64: string): void;

@@ -1,9 +1,10 @@
 // Members store a run's cancellation and its final summary. If the coordinator crashes before it has saved either, its
 // next process finds them there, and does not start the job on the targets that were reported as not started.
 
+import { isSupersededReason } from '../../../../api/earlier-texts.ts';
 import type { DrainPeers } from '../../../../api/drain.ts';
 import type { JobMessage, JobReply, Run, SavedRun } from '../messages.ts';
-import type { RunContext } from './context.ts';
+import { type RunContext, type RunFailure } from './context.ts';
 import type { TargetSession } from './target-session.ts';
 
 /** The number of members that store a cancellation. The witnesses are always among them. */
@@ -47,11 +48,12 @@ export function withStoredPeers(
 /** Returns the cancellation or the reason for the failure that a member has stored. */
 export function storedStop({ cancel, summary }: JobReply<'job-store'>): {
   readonly cancel: SavedRun['cancel'];
-  readonly failure: string | undefined;
+  readonly failure: RunFailure | undefined;
 } {
+  const reason = summary?.reason ?? 'the job did not succeed on every target';
   return {
     cancel: cancel ?? (summary?.state === 'cancelled' ? 'stop' : undefined),
     failure:
-      summary?.state === 'failed' ? (summary.reason ?? 'the job did not succeed on every target') : undefined,
+      summary?.state === 'failed' ? { reason, isSuperseded: isSupersededReason(reason) } : undefined,
   };
 }

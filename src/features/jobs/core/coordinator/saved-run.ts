@@ -73,7 +73,7 @@ export function summaryOf({ run, term, state, reason, endedAt, targets, replaced
 }
 
 export function statusOf(saved: SavedRun): RunStatus {
-  const { run, version, targets, notes, isCurrent, isUnsaved } = saved;
+  const { run, version, targets, notes, isCurrent, isUnsaved, isSuperseded } = saved;
   const { plan, omitted } = run;
   return {
     ...summaryOf(saved),
@@ -84,6 +84,7 @@ export function statusOf(saved: SavedRun): RunStatus {
     ...(omitted && { omitted }),
     ...(isCurrent && { isCurrent }),
     ...(isUnsaved && { isUnsaved }),
+    ...(isSuperseded && { isSuperseded }),
   };
 }
 

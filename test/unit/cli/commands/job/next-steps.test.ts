@@ -4,14 +4,14 @@ import { jobCommand, nextSteps } from '../../../../../src/cli/commands/job/next-
 import { needs } from '../../../../support/machine.ts';
 
 it.each([
-  ['a target was busy', [expect.stringContaining('job resume')]],
-  ['the run stopped because web1 has executed the later run 2', []],
-])('offers to resume a failed run only if no later run has superseded it: %s', (reason, steps) => {
+  [false, [expect.stringContaining('job resume')]],
+  [true, []],
+])('offers to resume a failed run only if no later run has superseded it: %s', (isSuperseded, steps) => {
   const targets = [
     { node: 'web1', state: 'succeeded' },
     { node: 'web2', state: 'not-started' },
   ];
-  const status = { id: '1', state: 'failed', reason, targets, plan: { rollout: {} } };
+  const status = { id: '1', state: 'failed', isSuperseded, targets, plan: { rollout: {} } };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual(steps);
 });
 
@@ -40,9 +40,8 @@ it('offers to resume or cancel an interrupted run', () => {
 });
 
 it('offers to overwrite a later run that a target has refused for', () => {
-  const reason = 'the run stopped because web1 has executed the later run 2';
   const targets = [{ node: 'web1', state: 'not-started', cause: 'later-run' }];
-  const status = { id: '1', state: 'failed', reason, targets, plan: { rollout: {} } };
+  const status = { id: '1', state: 'failed', isSuperseded: true, targets, plan: { rollout: {} } };
   expect(nextSteps(status, 'reeve', { 'rpc-addr': '' })).toEqual([expect.stringContaining('-overwrite')]);
 });
 

@@ -311,8 +311,7 @@ describe('following a run', () => {
 
   it('suggests -overwrite if a failed target has refused the retry because of a later run', async () => {
     const agent = new FakeAgent();
-    const reason = `the job was not repeated: overwrite the host with 'reeve job resume -overwrite ${ID}'`;
-    agent.replies = [statusOf('failed', [{ node: 'web1', state: 'failed', reason }])];
+    agent.replies = [statusOf('failed', [{ node: 'web1', state: 'failed', cause: 'later-run' }])];
     const { stdout } = await job(['run', 'deploy', 'v42'], agent);
     expect(stdout).toContain(`Overwrite the later run:  reeve job resume -overwrite -retry-failed ${ID}\n`);
   });
