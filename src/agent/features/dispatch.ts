@@ -1,10 +1,10 @@
+import { inOwnWords } from '../../base/message.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/event.ts';
 import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
-import { withoutRefusalPrefix } from '../../serf/queries/answer.ts';
 import { oneLine } from '../../system/log/log-rate-limit.ts';
 
 /**
@@ -39,7 +39,7 @@ async function respond({ cluster, log }: FeatureHost, query: QueryEvent, answer:
   try {
     cluster.respond(query.id, bytesOfText(JSON.stringify(await answer)));
   } catch (error) {
-    const reason = messageOf(withoutRefusalPrefix(error));
+    const reason = messageOf(inOwnWords(error));
     log.write('WARN', 'agent', oneLine(`Cannot respond to the query from ${query.sourceNode}: ${reason}`));
   }
 }

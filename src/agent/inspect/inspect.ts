@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { type CodedError, messageOf } from '../../base/errors.ts';
-import { type Note, noteText } from '../../base/notes.ts';
+import { type Note, isWarning } from '../../base/notes.ts';
 import { jobWarnings } from '../../features/jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../features/render/old-redis-recipe.ts';
 import { prepareRenderer } from '../../features/render/prepare.ts';
@@ -73,8 +73,9 @@ function serviceNotes({ config, notes }: ReadConfiguration): readonly Note[] {
   if (config === undefined) return notes;
   if (wouldServiceBeClosed(config)) return [...withoutNoKeyWarning(notes), CLOSED_SERVICE_NOTE];
   if (!unitProvidesKey()) return notes;
-  const withoutKey = openGossipNotes(config).map(noteText);
-  return [...notes.filter((note) => !withoutKey.includes(noteText(note))), ...openGossipNotes(config, true)];
+  const withoutKey = openGossipNotes(config);
+  const others = notes.filter((note) => !withoutKey.some(({ code }) => isWarning(note, code)));
+  return [...others, ...openGossipNotes(config, true)];
 }
 
 export const UNIT_STATE_DIR_NOTE =

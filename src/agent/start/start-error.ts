@@ -3,7 +3,7 @@
 import { messageOf } from '../../base/errors.ts';
 import type { Address } from '../../base/machine.ts';
 import { FixableError, uncapitalized } from '../../base/message.ts';
-import { ownerOfPort } from '../../system/programs/processes.ts';
+import { pidOfPort, processText } from '../../system/programs/processes.ts';
 import { isInService, isServiceRunning } from '../../system/systemd/service-record.ts';
 import { DEFAULT_BIND_PORT } from '../config/validate/address.ts';
 
@@ -14,12 +14,12 @@ export function startError(code: string, prefix: string, cause: unknown, ...fixe
 }
 
 export function busyPortError(code: string, prefix: string, cause: unknown, address: Address): Error {
-  const owner = ownerOfPort(address, code === 'ERR_START_RPC' ? ['tcp'] : ['tcp', 'udp']);
-  const pid = Number(owner?.split(' ')[1]);
+  const pid = pidOfPort(address, code === 'ERR_START_RPC' ? ['tcp'] : ['tcp', 'udp']);
+  const owner = pid === undefined ? undefined : processText(pid);
   // Only root can see which of root's processes has a port.
   const isService =
     !isInService() &&
-    (owner === undefined ? address.port === DEFAULT_BIND_PORT && isServiceRunning() : isInService(pid));
+    (pid === undefined ? address.port === DEFAULT_BIND_PORT && isServiceRunning() : isInService(pid));
   const user = isService ? `the reeve service ${owner ? `(process ${pid})` : 'probably'}` : owner;
   const fixes = [
     ...(isService ? ["To check the reeve service, run 'sudo reeve status'."] : []),

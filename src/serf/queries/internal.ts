@@ -1,3 +1,4 @@
+import { inOwnWords } from '../../base/message.ts';
 import { asBuffer, NO_BYTES, textOfBytes } from '../../base/bytes.ts';
 import { CodedError, messageOf, WireError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
@@ -13,7 +14,6 @@ import {
   STATUS_NUMBERS,
 } from '../messages.ts';
 import type { IncomingQueries } from './answer.ts';
-import { withoutRefusalPrefix } from './answer.ts';
 import { INTERNAL_PREFIX, InternalQuery, LISTABLE_KEYS } from './params.ts';
 
 /**
@@ -242,7 +242,7 @@ export class InternalQueries {
     } catch (error) {
       if (!(error instanceof CodedError)) throw error;
       const message = `Failed to respond to ${kind} query`;
-      this.#context.log('ERR', message, `${message}: ${messageOf(withoutRefusalPrefix(error))}`);
+      this.#context.log('ERR', message, `${message}: ${messageOf(inOwnWords(error))}`);
     }
   }
 }

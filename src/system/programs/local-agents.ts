@@ -106,6 +106,8 @@ function isClosedTo(pid: number, path: string): boolean {
 
 /** The command that makes an agent load the changes in its configuration directory. */
 export interface NextStep {
+  /** Absent if the agent runs outside the systemd service. */
+  readonly service?: 'start' | 'restart' | 'reload';
   readonly command: string;
   readonly why: string;
   /** True if the command reloads or restarts a running agent; false if the command starts a new agent. */
@@ -127,6 +129,7 @@ export function isServiceConfigDir(directory: string): boolean {
 
 /** Restarts the service. A reload cannot change the sandbox, which systemd sets up only when the unit starts. */
 const RESTART: NextStep = {
+  service: 'restart',
   command: APPLY_DROP_INS,
   why: 'changes to systemd drop-ins need a restart of the service; the host stays in the cluster',
   isReload: true,
@@ -144,7 +147,7 @@ export function nextStep(
     (isPending(dropIn.path, pid) || (dropIn.opened !== undefined && isClosedTo(pid, dropIn.opened)));
   if (found.some(({ pid, isUnit: under }) => under && lacksIt(pid))) return RESTART;
   if (found.length === 0 && isServiceConfigDir(directory)) {
-    return { command: START, why: 'the service is not running yet', isReload: false };
+    return { service: 'start', command: START, why: 'the service is not running yet', isReload: false };
   }
   const isUnit = found.some(({ isUnit: under }) => under);
   if (found.length === 0) {
@@ -153,6 +156,7 @@ export function nextStep(
   }
   const command = isUnit ? 'systemctl reload reeve' : `kill -HUP ${found.map(({ pid }) => pid).join(' ')}`;
   return {
+    ...(isUnit && { service: 'reload' }),
     command,
     why: 'the agent reloads its configuration without leaving the cluster',
     isReload: true,

@@ -123,16 +123,23 @@ function installedScript(program: string, words: readonly string[]): string | un
  * @param protocols the socket tables to search
  */
 export function ownerOfPort(address: Address, protocols: readonly ('tcp' | 'udp')[]): string | undefined {
+  const pid = pidOfPort(address, protocols);
+  return pid === undefined ? undefined : processText(pid);
+}
+
+/** Like `ownerOfPort`, but returns the PID. */
+export function pidOfPort(address: Address, protocols: readonly ('tcp' | 'udp')[]): number | undefined {
   const tables = protocols.flatMap((protocol) => [protocol, `${protocol}6`]);
   const inodes = tables.flatMap((table) => inodesOf(readOrEmpty(`/proc/net/${table}`), address));
   const sockets = new Set(inodes.map((inode) => `socket:[${inode}]`));
   if (sockets.size === 0) return undefined;
-  for (const pid of processIds()) {
-    if (!openFiles(pid).some(({ name }) => sockets.has(name))) continue;
-    const command = commandOf(pid);
-    return command === undefined ? `process ${pid}` : `process ${pid} (${command})`;
-  }
-  return undefined;
+  return processIds().find((pid) => openFiles(pid).some(({ name }) => sockets.has(name)));
+}
+
+/** Names a process for a message, as in `process 12 (nginx)`. */
+export function processText(pid: number): string {
+  const command = commandOf(pid);
+  return command === undefined ? `process ${pid}` : `process ${pid} (${command})`;
 }
 
 /**

@@ -3,7 +3,7 @@ import { busyPortError } from '../../../src/agent/start/start-error.ts';
 import { errorText, inOwnWords } from '../../../src/base/message.ts';
 import { unreachableError } from '../../../src/cli/connect-errors.ts';
 import { closedToThisUser } from '../../../src/servers/rpc/socket-path.ts';
-import { ownerOfPort } from '../../../src/system/programs/processes.ts';
+import { pidOfPort, processText } from '../../../src/system/programs/processes.ts';
 import { hasServiceUnit } from '../../../src/system/systemd/installed-unit.ts';
 import { isInService, isServiceRunning } from '../../../src/system/systemd/service-record.ts';
 import { systemctl } from '../../../src/system/systemd/systemctl.ts';
@@ -43,7 +43,8 @@ it("advises sudo if the user cannot open the service's socket", async () => {
 });
 
 it.each([7, 8])('blames the service for a busy port only if process %i belongs to it', (owner) => {
-  vi.mocked(ownerOfPort).mockReturnValue(`process ${owner} (reeve)`);
+  vi.mocked(pidOfPort).mockReturnValue(owner);
+  vi.mocked(processText).mockReturnValue(`process ${owner} (reeve)`);
   vi.mocked(isInService).mockImplementation((pid) => pid === 7);
   const error = busyPortError('ERR_START', '', new Error(), { ip: '0.0.0.0', port: 7946 });
   expect(errorText(error, true).includes('the reeve service')).toBe(owner === 7);
@@ -71,7 +72,7 @@ it.each([
 });
 
 it.each([7946, 8099])('suspects the service of an invisible owner only on the default port (%i)', (port) => {
-  vi.mocked(ownerOfPort).mockReturnValue(undefined);
+  vi.mocked(pidOfPort).mockReturnValue(undefined);
   vi.mocked(isServiceRunning).mockReturnValue(true);
   const error = busyPortError('ERR_START', '', new Error(), { ip: '0.0.0.0', port });
   expect(errorText(error, true).includes('the reeve service')).toBe(port === 7946);

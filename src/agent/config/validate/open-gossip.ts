@@ -1,6 +1,6 @@
 // Warnings about an agent that accepts gossip without a key.
 
-import { isWarning, type Note, warning } from '../../../base/notes.ts';
+import { isWarning, type Note, warning, type Warning } from '../../../base/notes.ts';
 import {
   hasGossipKey,
   refusedJobs,
@@ -12,7 +12,7 @@ import type { AgentConfig } from '../config.ts';
 export const NO_KEY = 'no-gossip-key';
 
 /** Warns about what anyone can run through the gossip port, and about the jobs that the agent therefore refuses. */
-export function openGossipNotes(config: AgentConfig, hasKey = hasGossipKey(config)): Note[] {
+export function openGossipNotes(config: AgentConfig, hasKey = hasGossipKey(config)): Warning[] {
   if (hasKey && config.values.gossip_verify_incoming) return [];
   const refused = refusedJobs(config.jobs, config);
   const refusal = warning('refused-jobs', `${refusedJobsText(refused)}; ${UNSIGNED_JOB_FIX}`);
@@ -28,7 +28,7 @@ export function withoutNoKeyWarning(notes: readonly Note[]): readonly Note[] {
  * Names the handlers only if the operator has restricted `rpc_others`, and so probably believes that they are protected.
  * An unfinished migration to encryption always gets a warning.
  */
-function exposureNotes(config: AgentConfig, hasKey: boolean): Note[] {
+function exposureNotes(config: AgentConfig, hasKey: boolean): Warning[] {
   const { values, merged, serfEntries, namedHandlers, jobs } = config;
   const isChosen = merged.origins.get('rpc_others')?.some(({ source }) => source !== 'default');
   const isStrict = isChosen && (values.rpc_others === 'none' || values.rpc_others === 'read');

@@ -3,7 +3,6 @@ import { readConfiguration } from '../../../agent/config/load.ts';
 import type { PlannedFile } from '../../../recipes/install.ts';
 import type { NextStep } from '../../../system/programs/local-agents.ts';
 import { agentArguments, unixListenerOf } from '../../../system/programs/processes.ts';
-import { APPLY_DROP_INS } from '../../../system/systemd/drop-ins.ts';
 import { readServiceRecord } from '../../../system/systemd/service-record.ts';
 import { SERVICE_UNIT, systemctl } from '../../../system/systemd/systemctl.ts';
 import { type CommandContext, failure } from '../../command.ts';
@@ -39,17 +38,16 @@ export async function applyStep(
   context: CommandContext,
   change: Change = {},
 ): Promise<Applied> {
-  const { command } = step;
+  const { command, service } = step;
   // The caller reports the success, possibly as JSON.
   const quiet = { ...context, out: { ...context.out, line: () => undefined } };
-  const isStart = !step.isReload && command.startsWith('systemctl ');
-  if (isStart || command === APPLY_DROP_INS) {
+  if (service === 'start' || service === 'restart') {
     const undo = (change.written ?? []).map(earlierFile);
-    if (isStart) await systemctl(['enable', SERVICE_UNIT]);
+    if (service === 'start') await systemctl(['enable', SERVICE_UNIT]);
     await restartService(context, { undo, dropIn: change.dropIn });
     return { command, isRestart: true, agents: serviceAgent() };
   }
-  if (command === 'systemctl reload reeve') {
+  if (service === 'reload') {
     // A drop-in that was removed and added again is still in effect, but systemd would omit it at the next start.
     if (change.written?.some(({ path }) => path === change.dropIn)) await systemctl(['daemon-reload']);
     await reloadService(quiet);

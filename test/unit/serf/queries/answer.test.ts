@@ -1,3 +1,4 @@
+import { inOwnWords } from '../../../../src/base/message.ts';
 import { describe, expect, it } from 'vitest';
 import type { Address } from '../../../../src/base/machine.ts';
 import { plainQuery } from '../../../../src/base/requests.ts';
@@ -13,12 +14,7 @@ import {
   queryResponseCodec,
   SerfType,
 } from '../../../../src/serf/messages.ts';
-import {
-  IDS_PER_SLOT,
-  IncomingQueries,
-  MAX_OPEN_QUERIES,
-  withoutRefusalPrefix,
-} from '../../../../src/serf/queries/answer.ts';
+import { IDS_PER_SLOT, IncomingQueries, MAX_OPEN_QUERIES } from '../../../../src/serf/queries/answer.ts';
 import {
   defaultQueryTimeoutMs,
   MAX_RUNNING_QUERIES,
@@ -243,7 +239,7 @@ describe('answering a query', () => {
       try {
         queries.respond(0, 1, new Uint8Array(1));
       } catch (error) {
-        throw withoutRefusalPrefix(error);
+        throw inOwnWords(error);
       }
     }).toThrow(
       expect.objectContaining({ code: 'ERR_QUERY_OVER', message: expect.not.stringContaining('key') }),
