@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempDisposableSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -40,7 +40,7 @@ await main(async () => {
   process.stderr.write(embeddedNodeText(runtime, new Date()));
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
   const date = dateOfSources();
-  const work = mkdtempSync(join(tmpdir(), 'reeve-package-'));
+  using work = mkdtempDisposableSync(join(tmpdir(), 'reeve-package-'));
   const written: string[] = [];
   const write = (name: string, content: string | Buffer, mode = 0o644): string => {
     const path = join(out, name);
@@ -50,15 +50,14 @@ await main(async () => {
     written.push(path);
     return path;
   };
-  try {
     mkdirSync(out, { recursive: true });
     step('Building the single executable');
-    const program = write('reeve', await singleProgram(runtime, work), 0o755);
+    const program = write('reeve', await singleProgram(runtime, work.path), 0o755);
     const licences = licencesOf(runtime, (text) => process.stderr.write(text));
     write('LICENSES.txt', licences);
     const sbom = billOfMaterials(runtime, date);
     write('reeve.cdx.json', sbom);
-    const root = join(work, 'debian');
+    const root = join(work.path, 'debian');
     const name = `reeve_${version}_${runtime.arch === 'x64' ? 'amd64' : runtime.arch}.deb`;
     const release = {
       version,
@@ -90,9 +89,6 @@ await main(async () => {
       (path) => `${createHash('sha256').update(readFileSync(path)).digest('hex')}  ${basename(path)}\n`,
     );
     write('SHA256SUMS', sums.join(''));
-  } finally {
-    rmSync(work, { recursive: true, force: true });
-  }
   if (out === DEFAULT_OUT)
     for (const path of removeOtherVersions(out, version)) process.stderr.write(`Removed ${path}\n`);
   process.stdout.write(`${written.join('\n')}\n`);

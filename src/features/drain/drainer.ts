@@ -90,8 +90,7 @@ export class Drainer implements DrainService {
   }
 
   survey(signal: AbortSignal, inherited?: DrainPeers): Promise<DrainSurvey> {
-    const survey = this.#surveys.get(signal) ?? new Survey(this.#parts.send, signal);
-    this.#surveys.set(signal, survey);
+    const survey = this.#surveys.getOrInsertComputed(signal, () => new Survey(this.#parts.send, signal));
     return survey.update(this.#parts.members(), this.#parts.expectedBack(), inherited);
   }
 

@@ -1,5 +1,4 @@
 import { ipText } from '../../base/address.ts';
-import { asBuffer } from '../../base/bytes.ts';
 import type { MemberInfo } from '../../events/event.ts';
 
 /** Formats a member as one line of four tab-separated fields: name, address, role and tags. */
@@ -21,5 +20,5 @@ function escaped(text: string): string {
 function addressText(bytes: Uint8Array): string {
   const text = ipText(bytes);
   if (text !== undefined) return text;
-  return bytes.length === 0 ? '<nil>' : `?${asBuffer(bytes).toString('hex')}`;
+  return bytes.length === 0 ? '<nil>' : `?${bytes.toHex()}`;
 }

@@ -135,7 +135,7 @@ function escaped(found: string): string {
   const hex = (digits: number): string => code.toString(16).padStart(digits, '0');
   if (code < 0x80) return `\\x${hex(2)}`;
   // A lone surrogate represents a byte that is not valid UTF-8 (base/bytes.ts).
-  if (/\p{Surrogate}/u.test(found)) return `\\x${Buffer.from(bytesOfText(found)).toString('hex')}`;
+  if (/\p{Surrogate}/u.test(found)) return `\\x${bytesOfText(found).toHex()}`;
   return code < 0x10000 ? `\\u${hex(4)}` : `\\U${hex(8)}`;
 }
 

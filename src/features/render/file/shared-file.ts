@@ -47,8 +47,7 @@ export class SharedFile {
 
   /** Records the input of a render that is starting. */
   publish(block: BlockSpec, input: BlockInput): SharedBlock {
-    const shared = Object.assign(this.#blocks.get(block) ?? {}, { input });
-    this.#blocks.set(block, shared);
+    const shared = Object.assign(this.#blocks.getOrInsert(block, { input }), { input });
     return shared;
   }
 
