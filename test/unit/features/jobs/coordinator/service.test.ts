@@ -145,4 +145,21 @@ describe('a run that only its coordinator knows', () => {
       { coordinator: 'b', state: 'failed', counts: { unreachable: 1 } },
     ]);
   });
+
+  it.each([
+    ['3.0.0', { notes: ['kept', 'Warning: The state of this run is not on disk yet, because b cannot save it'] }],
+    ['this release', { notes: ['kept', 'in any words'], saveNote: 'in any words' }],
+  ])('is stored without the note that a later coordinator of %s cannot save it', async (_release, fields) => {
+    const { a, b, finish, pass } = cluster();
+    const answer = b.answerStatus.bind(b);
+    vi.spyOn(b, 'answerStatus').mockImplementation(async (message) => {
+      const reply = await answer(message);
+      return reply.page ? { ...reply, page: { ...reply.page, ...fields } } : reply;
+    });
+    await finish(a.start(startRequest()));
+    await finish(b.resume({ plan: startRequest().plan, force: false }));
+    await pass(100);
+    expect(a.own.find(ID)?.notes).toEqual(['kept']);
+    expect(a.own.find(ID)).not.toHaveProperty('saveNote');
+  });
 });
