@@ -50,45 +50,45 @@ await main(async () => {
     written.push(path);
     return path;
   };
-    mkdirSync(out, { recursive: true });
-    step('Building the single executable');
-    const program = write('reeve', await singleProgram(runtime, work.path), 0o755);
-    const licences = licencesOf(runtime, (text) => process.stderr.write(text));
-    write('LICENSES.txt', licences);
-    const sbom = billOfMaterials(runtime, date);
-    write('reeve.cdx.json', sbom);
-    const root = join(work.path, 'debian');
-    const name = `reeve_${version}_${runtime.arch === 'x64' ? 'amd64' : runtime.arch}.deb`;
-    const release = {
-      version,
-      date,
-      arch: runtime.arch,
-      licences,
-      sbom,
-      program,
-    };
-    const compression = values.quick ? 0 : 9;
-    step(`Building the Debian package${slow}`);
-    await writeDebianPackage(program, release, root, join(out, name), compression);
-    written.push(join(out, name));
-    const rpm = rpmName(release);
-    if (rpm === undefined) step('Skipping the RPM: rpmbuild is not installed (package rpm or rpm-build)');
-    else {
-      step(`Building the RPM${slow}`);
-      writeRpm(release, root, out, rpm, compression);
-      written.push(join(out, rpm));
-    }
-    step('Packing the npm tarball');
-    const tarball = execFileSync('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', out], {
-      cwd: ROOT,
-      encoding: 'utf8',
-    });
-    written.push(join(out, tarball.trim()));
-    step('Writing the checksums');
-    const sums = written.map(
-      (path) => `${createHash('sha256').update(readFileSync(path)).digest('hex')}  ${basename(path)}\n`,
-    );
-    write('SHA256SUMS', sums.join(''));
+  mkdirSync(out, { recursive: true });
+  step('Building the single executable');
+  const program = write('reeve', await singleProgram(runtime, work.path), 0o755);
+  const licences = licencesOf(runtime, (text) => process.stderr.write(text));
+  write('LICENSES.txt', licences);
+  const sbom = billOfMaterials(runtime, date);
+  write('reeve.cdx.json', sbom);
+  const root = join(work.path, 'debian');
+  const name = `reeve_${version}_${runtime.arch === 'x64' ? 'amd64' : runtime.arch}.deb`;
+  const release = {
+    version,
+    date,
+    arch: runtime.arch,
+    licences,
+    sbom,
+    program,
+  };
+  const compression = values.quick ? 0 : 9;
+  step(`Building the Debian package${slow}`);
+  await writeDebianPackage(program, release, root, join(out, name), compression);
+  written.push(join(out, name));
+  const rpm = rpmName(release);
+  if (rpm === undefined) step('Skipping the RPM: rpmbuild is not installed (package rpm or rpm-build)');
+  else {
+    step(`Building the RPM${slow}`);
+    writeRpm(release, root, out, rpm, compression);
+    written.push(join(out, rpm));
+  }
+  step('Packing the npm tarball');
+  const tarball = execFileSync('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', out], {
+    cwd: ROOT,
+    encoding: 'utf8',
+  });
+  written.push(join(out, tarball.trim()));
+  step('Writing the checksums');
+  const sums = written.map(
+    (path) => `${createHash('sha256').update(readFileSync(path)).digest('hex')}  ${basename(path)}\n`,
+  );
+  write('SHA256SUMS', sums.join(''));
   if (out === DEFAULT_OUT)
     for (const path of removeOtherVersions(out, version)) process.stderr.write(`Removed ${path}\n`);
   process.stdout.write(`${written.join('\n')}\n`);

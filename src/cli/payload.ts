@@ -1,5 +1,5 @@
-import { warn } from '../base/message.ts';
 import { bytesOfText } from '../base/bytes.ts';
+import { warn } from '../base/message.ts';
 import { payloadAdvice } from '../servers/rpc/client/advice.ts';
 import { type CommandContext, failure, usageError } from './command.ts';
 import type { FlagTable } from './flags.ts';
@@ -20,7 +20,10 @@ export async function readPayload(
 ): Promise<Uint8Array | null> {
   if (!stdin) {
     if (text === undefined && isOperatorCall(context) && context.hasPipedInput?.())
-      warn(context, `standard input is not read, so the ${kind} has no payload.`, `To send it, run: ${context.program} ${kind} -stdin NAME`,
+      warn(
+        context,
+        `standard input is not read, so the ${kind} has no payload.`,
+        `To send it, run: ${context.program} ${kind} -stdin NAME`,
       );
     if (text === undefined) return null;
     if (['-', '-stdin', '--stdin'].includes(text))

@@ -17,7 +17,11 @@ function labelsIn(source: Source): string[] {
 }
 
 it(`builds every warning with 'warn' or 'warningLine' from ${HOME}`, () => {
-  expect(productSources().filter(({ path }) => path !== HOME).flatMap(labelsIn)).toEqual([]);
+  expect(
+    productSources()
+      .filter(({ path }) => path !== HOME)
+      .flatMap(labelsIn),
+  ).toEqual([]);
 });
 
 it.each([

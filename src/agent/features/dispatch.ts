@@ -1,6 +1,6 @@
-import { inOwnWords } from '../../base/message.ts';
 import { bytesOfText } from '../../base/bytes.ts';
 import { messageOf } from '../../base/errors.ts';
+import { inOwnWords } from '../../base/message.ts';
 import type { TraceLevel } from '../../base/trace.ts';
 import { type ClusterEvent, describeEvent, type QueryEvent } from '../../events/event.ts';
 import type { Feature } from '../../feature-api/feature.ts';

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { type CodedError, messageOf } from '../../base/errors.ts';
-import { type Note, isWarning } from '../../base/notes.ts';
+import { isWarning, type Note } from '../../base/notes.ts';
 import { jobWarnings } from '../../features/jobs/inspect/warnings.ts';
 import { oldRedisRecipeProblems } from '../../features/render/old-redis-recipe.ts';
 import { prepareRenderer } from '../../features/render/prepare.ts';

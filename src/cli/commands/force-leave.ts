@@ -38,11 +38,7 @@ export const command = defineCommand({
   },
 });
 
-function warnIfIneffective(
-  name: string,
-  members: readonly MemberInfo[],
-  context: CommandContext,
-): void {
+function warnIfIneffective(name: string, members: readonly MemberInfo[], context: CommandContext): void {
   const { out, program, screen } = context;
   const known = members.find((member) => member.name === name);
   if (known === undefined) {
@@ -57,9 +53,11 @@ function warnIfIneffective(
       : ', so no member was removed from the list. Duties no longer count a former member of that name.';
     out.error(`No member is called '${name}'${effect}${meant} '${program} members' lists all members.`);
   } else if (known.status === 'alive') {
-    warn(context,
+    warn(
+      context,
       `'${name}' is alive, so force-leave has no lasting effect: the member rejoins at once.`,
-        `Run '${program} leave' on the host of the member.`, 'If the host is compromised, block the host in the firewall, run force-leave -prune once the member is marked as failed, and then rotate the encryption key.',
+      `Run '${program} leave' on the host of the member.`,
+      'If the host is compromised, block the host in the firewall, run force-leave -prune once the member is marked as failed, and then rotate the encryption key.',
     );
   }
 }

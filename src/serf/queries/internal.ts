@@ -1,7 +1,7 @@
-import { inOwnWords } from '../../base/message.ts';
 import { asBuffer, NO_BYTES, textOfBytes } from '../../base/bytes.ts';
 import { CodedError, messageOf, WireError } from '../../base/errors.ts';
 import type { Millis } from '../../base/machine.ts';
+import { inOwnWords } from '../../base/message.ts';
 import type { QueryEvent } from '../../events/event.ts';
 import type { Keyring } from '../../wire/keyring.ts';
 import type { SerfContext } from '../context.ts';

@@ -1,6 +1,6 @@
 // Warnings about an agent that accepts gossip without a key.
 
-import { isWarning, type Note, warning, type Warning } from '../../../base/notes.ts';
+import { isWarning, type Note, type Warning, warning } from '../../../base/notes.ts';
 import {
   hasGossipKey,
   refusedJobs,

@@ -1,5 +1,5 @@
-import { warn, partsOf } from '../../../base/message.ts';
 import { HISTORY_TYPES, type HistoryPage, type HistoryRequest } from '../../../api/history.ts';
+import { partsOf, warn } from '../../../base/message.ts';
 import { nearest } from '../../../base/suggest.ts';
 import { nameWord } from '../../../base/text.ts';
 import { sleep } from '../../../system/timers.ts';

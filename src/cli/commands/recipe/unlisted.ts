@@ -1,9 +1,8 @@
-import { type CommandContext } from '../../command.ts';
-import { warn } from '../../../base/message.ts';
 import { SERVICES_TAG } from '../../../api/services.ts';
 import { ipText } from '../../../base/address.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { listed } from '../../../base/format.ts';
+import { warn } from '../../../base/message.ts';
 import { isAbsentEphemeral } from '../../../events/ephemeral.ts';
 import type { MemberInfo } from '../../../events/event.ts';
 import { blockLines, staticLines } from '../../../features/render/adopted/lines.ts';
@@ -15,6 +14,7 @@ import type { RendererSpec } from '../../../features/render/spec.ts';
 import { readableText } from '../../../recipes/adopt/haproxy-check.ts';
 import { nodeOf } from '../../../view-policy/entries.ts';
 import { select, selects, type ViewFilter } from '../../../view-policy/view.ts';
+import type { CommandContext } from '../../command.ts';
 import { printable } from '../../style.ts';
 import type { ClusterState } from './cluster.ts';
 

@@ -61,7 +61,7 @@ export function showReload(record: ReloadRecord, context: CommandContext): void 
 
 /** The agent labels the warnings of its configuration check, but not its remarks. */
 export function warningsOf({ warnings }: ReloadRecord): string[] {
-  return warnings.map((warning) => warning.startsWith(WARNING_LABEL) ? warning : warningLine(warning));
+  return warnings.map((warning) => (warning.startsWith(WARNING_LABEL) ? warning : warningLine(warning)));
 }
 
 export function reloadLines(record: ReloadRecord, program: string): string[] {

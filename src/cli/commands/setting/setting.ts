@@ -1,4 +1,3 @@
-import { warn, partsOf } from '../../../base/message.ts';
 import {
   DEFAULT_SETTING_TIMEOUT_MS,
   MAX_SETTING_TIMEOUT_MS,
@@ -10,6 +9,7 @@ import {
 } from '../../../api/settings.ts';
 import { bytesOfText } from '../../../base/bytes.ts';
 import { formatDuration } from '../../../base/duration.ts';
+import { partsOf, warn } from '../../../base/message.ts';
 import { nearest } from '../../../base/suggest.ts';
 import {
   type AgentClient,

@@ -5,7 +5,8 @@ import { loadConfig } from '../../../agent/config/load.ts';
 import { flagsForPaths } from '../../../agent/config/read/flags.ts';
 import { parseWholeJson } from '../../../agent/config/read/json.ts';
 import { protocolOptions, readStartState } from '../../../agent/start/node.ts';
-import { messageOf, codeOf } from '../../../base/errors.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { codeOf } from '../../../system/errors.ts';
 import { readBytes } from '../../../system/files/read-text.ts';
 import { textOfDataFile } from '../../../system/files/utf8.ts';
 import type { Environment } from '../../../system/programs/run-program.ts';
@@ -20,9 +21,7 @@ export function readJsonFile(path: string): unknown {
   try {
     text = textOfDataFile(readBytes(path, MAX_FILE_BYTES));
   } catch (error) {
-    const why = codeOf(error) === 'EISDIR'
-      ? 'it is a directory; name a JSON file'
-      : messageOf(error);
+    const why = codeOf(error) === 'EISDIR' ? 'it is a directory; name a JSON file' : messageOf(error);
     throw failure(`Cannot read the scenario '${path}': ${why}`, error);
   }
   try {

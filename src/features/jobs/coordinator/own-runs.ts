@@ -1,7 +1,7 @@
-import { warningLine } from '../../../base/message.ts';
 import type { RunSummary } from '../../../api/jobs.ts';
 import { NO_BYTES } from '../../../base/bytes.ts';
 import { CodedError } from '../../../base/errors.ts';
+import { warningLine } from '../../../base/message.ts';
 import { within } from '../../../system/platform/clock.ts';
 import { isInputOf, type SavedRun, summaryOf } from '../core/coordinator/saved-run.ts';
 import { isSupersededBy } from '../core/messages.ts';
@@ -87,7 +87,10 @@ export class OwnRuns {
         ? 'The job starts when the run has been saved'
         : 'If that agent crashes first, the run may continue after the restart';
     // A member of 3.0.0 recognizes this note by the words before the first comma.
-    const saveNote = warningLine(`The state of this run is not on disk yet, because ${term.coordinator} cannot save it: ${reason}. ${consequence}.`, `The agent keeps retrying; see 'reeve health' on ${term.coordinator}.`);
+    const saveNote = warningLine(
+      `The state of this run is not on disk yet, because ${term.coordinator} cannot save it: ${reason}. ${consequence}.`,
+      `The agent keeps retrying; see 'reeve health' on ${term.coordinator}.`,
+    );
     return { ...saved, notes: [...notes, saveNote], saveNote };
   }
 

@@ -1,6 +1,6 @@
-import { inOwnWords } from '../../../../src/base/message.ts';
 import { describe, expect, it } from 'vitest';
 import type { Address } from '../../../../src/base/machine.ts';
+import { inOwnWords } from '../../../../src/base/message.ts';
 import { plainQuery } from '../../../../src/base/requests.ts';
 import type { SERF_DEFAULTS } from '../../../../src/serf/config.ts';
 import type { QueryAnswer } from '../../../../src/serf/effects.ts';

@@ -92,6 +92,7 @@ export class LaterRuns {
     const later = (run.earlier ? latest : latest.slice(0, 1)).find(
       (runId) => runId !== id && !run.earlier?.includes(runId) && !initial.overwrite?.includes(runId),
     );
-    if (later !== undefined && isOrdered) fail({ reason: `the run stopped because ${node} ${SUPERSEDED} ${later}`, isSuperseded: true });
+    if (later !== undefined && isOrdered)
+      fail({ reason: `the run stopped because ${node} ${SUPERSEDED} ${later}`, isSuperseded: true });
   }
 }

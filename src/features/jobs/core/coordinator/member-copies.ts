@@ -1,10 +1,10 @@
 // Members store a run's cancellation and its final summary. If the coordinator crashes before it has saved either, its
 // next process finds them there, and does not start the job on the targets that were reported as not started.
 
-import { isSupersededReason } from '../../../../api/earlier-texts.ts';
 import type { DrainPeers } from '../../../../api/drain.ts';
+import { isSupersededReason } from '../../../../api/earlier-texts.ts';
 import type { JobMessage, JobReply, Run, SavedRun } from '../messages.ts';
-import { type RunContext, type RunFailure } from './context.ts';
+import type { RunContext, RunFailure } from './context.ts';
 import type { TargetSession } from './target-session.ts';
 
 /** The number of members that store a cancellation. The witnesses are always among them. */
@@ -53,7 +53,6 @@ export function storedStop({ cancel, summary }: JobReply<'job-store'>): {
   const reason = summary?.reason ?? 'the job did not succeed on every target';
   return {
     cancel: cancel ?? (summary?.state === 'cancelled' ? 'stop' : undefined),
-    failure:
-      summary?.state === 'failed' ? { reason, isSuperseded: isSupersededReason(reason) } : undefined,
+    failure: summary?.state === 'failed' ? { reason, isSuperseded: isSupersededReason(reason) } : undefined,
   };
 }

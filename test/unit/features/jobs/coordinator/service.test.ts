@@ -147,7 +147,10 @@ describe('a run that only its coordinator knows', () => {
   });
 
   it.each([
-    ['3.0.0', { notes: ['kept', 'Warning: The state of this run is not on disk yet, because b cannot save it'] }],
+    [
+      '3.0.0',
+      { notes: ['kept', 'Warning: The state of this run is not on disk yet, because b cannot save it'] },
+    ],
     ['this release', { notes: ['kept', 'in any words'], saveNote: 'in any words' }],
   ])('is stored without the note that a later coordinator of %s cannot save it', async (_release, fields) => {
     const { a, b, finish, pass } = cluster();

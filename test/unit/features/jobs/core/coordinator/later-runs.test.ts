@@ -32,7 +32,11 @@ describe.each(Object.entries(ABSENCES))('a coordinator that returns from a %s', 
     const rig = afterCanary(LATER, hasList);
     leave(rig);
     rig.pass(3_000);
-    expect(coordinatorOf(rig).status()).toMatchObject({ state: 'failed', reason: REASON, isSuperseded: true });
+    expect(coordinatorOf(rig).status()).toMatchObject({
+      state: 'failed',
+      reason: REASON,
+      isSuperseded: true,
+    });
     expect(startsOf(rig)).toEqual([1, 0, 0, 0]);
     expect(coordinatorOf(rig).isFinished).toBe(true);
   });
