@@ -256,7 +256,7 @@ describe('with a stopped member that is expected back', () => {
   }
 
   it.each([
-    ['reeve', {}, /^Warning: standard input is not read.*\n.*1 \w+ member.*rebooting/],
+    ['reeve', {}, /^Warning: standard input is not read.*\n {2}To send it: .*\n.*1 \w+ member.*rebooting/],
     ['serf', {}, /^$/],
     ['reeve', { SERF_EVENT: 'user' }, /^$/],
   ])(
@@ -267,7 +267,11 @@ describe('with a stopped member that is expected back', () => {
   );
 
   it.each([
-    ['reeve', {}, /^Warning: standard input is not read.*\n.*1 stopped member.*rebooting/],
+    [
+      'reeve',
+      {},
+      /^Warning: standard input is not read.*\n {2}To send it: .*\n.*1 stopped member.*rebooting/,
+    ],
     ['serf', {}, /^The query matches 1 stopped member.*rebooting/],
     ['reeve', { SERF_EVENT: 'user' }, /^The query matches 1 stopped member.*rebooting/],
   ])(

@@ -6,6 +6,8 @@ it('warns if the agent does not report on the render', async () => {
   const errors: string[] = [];
   const context = {
     program: 'reeve',
+    env: {},
+    screen: {},
     out: { error: (line: string) => errors.push(line) },
     connect: () => Promise.reject(new Error('connection refused')),
   };
