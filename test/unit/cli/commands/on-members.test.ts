@@ -116,6 +116,16 @@ describe('the advice of status and health -all', () => {
     );
   });
 
+  it.each([
+    ['status', 20, true],
+    ['health -all', 300, false],
+  ])("'%s' puts %i of 300 hosts into a command", async (line, count, isPartial) => {
+    const members = Array.from({ length: 300 }, (_, at) => `web${at}`);
+    const text = await advice(line.split(' '), [{ ...problem, remote, members }]);
+    expect(text.match(/-node=/g)).toHaveLength(count);
+    expect(text.includes("20 of the 300 hosts; 'reeve health -all'")).toBe(isPartial);
+  });
+
   it("points to 'reeve diff' once", async () => {
     const problems = ['web1', 'web2'].map((name) => ({ ...problem, remote, members: [name] }));
     expect((await advice(['status'], problems)).match(/run: reeve diff$/gm)).toHaveLength(1);
