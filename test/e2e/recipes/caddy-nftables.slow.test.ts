@@ -99,7 +99,7 @@ describe.runIf(canRunLab('two recipes'))('Caddy and nftables', { timeout: 180_00
     hub.copy('/usr/bin/caddy', '/usr/bin');
     hub.copy(CADDY_UNIT, '/etc/systemd/system');
     hub.succeed('useradd --system --create-home --home-dir /var/lib/caddy caddy; mkdir /etc/caddy');
-    // The page's second step. A lab host is a container, so its sysctl is set from outside.
+    // A lab host is a container, so its sysctl is set from outside.
     lab.gateway.succeed(`init=$(sort -n /run/lab/cgroup/hub/payload/init.scope/cgroup.procs | head -n 1)
       nsenter --net --target=$init sysctl net.ipv4.tcp_migrate_req=1`);
     // A retry would hide a request to a stopped server.

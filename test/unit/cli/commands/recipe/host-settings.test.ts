@@ -1,7 +1,7 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { applyIpvsSetting, ipvsFiles } from '../../../../../src/cli/commands/recipe/ipvs.ts';
+import { applyKernelSetting, kernelFiles } from '../../../../../src/cli/commands/recipe/kernel-settings.ts';
 import { refuseWithoutLinkDns } from '../../../../../src/cli/commands/recipe/link-dns.ts';
 import { folderOfTest } from '../../../../support/folder.ts';
 
@@ -37,27 +37,51 @@ describe('the keepalived recipe', () => {
   const request = { source: 'keepalived', name: 'mail', directory: '/etc/reeve' };
 
   it('loads IPVS and sets expire_nodest_conn at each boot', () => {
-    expect(ipvsFiles(request).map(({ path, text }) => [path, text.split('\n')[1]])).toEqual([
+    expect(kernelFiles(request).map(({ path, text }) => [path, text.split('\n')[1]])).toEqual([
       ['/etc/modules-load.d/reeve-mail.conf', 'ip_vs'],
       ['/etc/sysctl.d/60-reeve-mail.conf', 'net.ipv4.vs.expire_nodest_conn = 1'],
     ]);
   });
 
-  it('is the only recipe that does, and not in a trial', () => {
-    expect(ipvsFiles({ ...request, source: 'haproxy' })).toEqual([]);
-    expect(ipvsFiles({ ...request, directory: '/tmp/conf' })).toEqual([]);
+  it('writes no files for other recipes, or in a trial', () => {
+    expect(kernelFiles({ ...request, source: 'haproxy' })).toEqual([]);
+    expect(kernelFiles({ ...request, directory: '/tmp/conf' })).toEqual([]);
   });
 
   it('applies the setting at once, after it has loaded the module', async () => {
-    const context = contextWith('modprobe', '/bin/mkdir "$PATH/$1"');
-    const path = join(context.folder, 'ip_vs/setting');
-    await applyIpvsSetting(ipvsFiles(request), context, path);
+    const context = contextWith('modprobe', '[ "$1" = ip_vs ] && /bin/mkdir -p "$PATH/net/ipv4/vs"');
+    const path = join(context.folder, 'net/ipv4/vs/expire_nodest_conn');
+    await applyKernelSetting('keepalived', kernelFiles(request), context, context.folder);
     expect([readFileSync(path, 'utf8'), context.errors]).toEqual(['1\n', []]);
   });
 
   it('warns if the running kernel does not have the setting', async () => {
     const context = contextWith('modprobe', 'exit 1');
-    await applyIpvsSetting(ipvsFiles(request), context, join(context.folder, 'ip_vs/setting'));
+    await applyKernelSetting('keepalived', kernelFiles(request), context, context.folder);
     expect(context.errors).toEqual([expect.stringContaining('Until the next boot')]);
+  });
+});
+
+describe('the caddy recipe', () => {
+  const request = { source: 'caddy', name: 'caddy', directory: '/etc/reeve' };
+
+  it('sets tcp_migrate_req at once, and at each boot', async () => {
+    const context = contextWith('modprobe', 'exit 1');
+    const path = join(context.folder, 'net/ipv4/tcp_migrate_req');
+    mkdirSync(join(context.folder, 'net/ipv4'), { recursive: true });
+    writeFileSync(path, '0\n');
+    const files = kernelFiles(request, context.folder);
+    expect(files).toMatchObject([
+      {
+        path: '/etc/sysctl.d/60-reeve-caddy.conf',
+        text: expect.stringMatching(/^# The recipe .*\nnet.ipv4.tcp_migrate_req = 1\n$/),
+      },
+    ]);
+    await applyKernelSetting('caddy', files, context, context.folder);
+    expect([readFileSync(path, 'utf8'), context.errors]).toEqual(['1\n', []]);
+  });
+
+  it('writes no file if the kernel lacks that setting', () => {
+    expect(kernelFiles(request, folderOfTest())).toEqual([]);
   });
 });
