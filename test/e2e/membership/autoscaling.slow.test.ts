@@ -13,7 +13,9 @@ const NAMES = ['lb', 'web1', 'web2', 'web3', 'web4', 'web5', 'web6'] as const;
 const MAX_TEST_MS = 240_000;
 
 const blocks = (heading: string) => blocksUnder('docs/autoscaling.md', heading, 'sh').map(withShortWatch);
-const [IMAGE] = blocks('## 1. Build the image');
+const [JOB] = blocksUnder('README.md', '### Deploy a release', 'sh');
+const [UNIT] = blocks('## 1. Build the image');
+const IMAGE = `echo '10.0.0.254 files' >>/etc/hosts\n${JOB.replace('sudo reeve reload', '')}${UNIT}`;
 const [INIT, BALANCER = ''] = blocks('## 2. Start the cluster');
 const [USER_DATA] = blocks('## 3. Write the cloud-init file');
 const [PROVIDER] = blocks("### Finding members with the provider's CLI");
@@ -29,7 +31,7 @@ for version in v41 v42; do
 while [ -e /hold ]; do sleep 0.2; done
 exec node -e 'http.createServer((_, reply) => reply.end(os.hostname() + " $version")).listen(80)'
 END
-  chmod +x run; tar -czf $version.tar.gz run
+  chmod +x run; tar -czf app-$version.tgz run
 done
 '${process.execPath}' -e 'http.createServer(({ url }, reply) =>
   fs.readFile("." + url, (error, file) => reply.writeHead(error ? 404 : 200).end(file))).listen(80)' >/dev/null 2>&1 &`;
@@ -58,7 +60,6 @@ describe.runIf(canRunLab('the autoscaling guide'))('the autoscaling guide', { ti
     lab = await startLab(NAMES, { hasPrivateNetwork: true });
     const { lb, ...webs } = lab.hosts;
     lab.gateway.succeed(RELEASE_SERVER);
-    lab.addDnsRecord('releases.example.internal', '10.0.0.254');
     lab.addDnsRecord('members.example.internal', lb.privateAddress);
     for (const host of Object.values(lab.hosts)) installBuild(host);
     for (const host of Object.values(webs)) host.succeed(IMAGE);
