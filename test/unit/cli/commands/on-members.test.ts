@@ -131,6 +131,15 @@ describe('the advice of status and health -all', () => {
     expect((await advice(['status'], problems)).match(/run: reeve diff$/gm)).toHaveLength(1);
   });
 
+  it('names the host on the line of each command, and labels no line inside a sentence', async () => {
+    const rerun = `${'if needed, '.repeat(12)}run 'reeve handlers rerun purge'`;
+    const next = `see 'reeve handlers log purge'; ${rerun}; or wait`;
+    const text = await advice(['status'], [{ ...problem, next, members: ['web1'] }]);
+    expect(text).toContain(
+      `    on web1: see 'reeve handlers log purge';\n    on web1: ${rerun};\n             or wait\n`,
+    );
+  });
+
   it('labels wrapped advice once', async () => {
     const text = await advice(['status'], [{ ...problem, members: ['web1', 'web2'] }]);
     expect(text.match(/on each:/g)).toHaveLength(1);

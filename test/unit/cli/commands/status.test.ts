@@ -174,13 +174,13 @@ describe('the problems of other members', () => {
     expect(code).toBe(exit);
   });
 
-  it.each(['db1', `db1-${'x'.repeat(70)}`])('name %s once, before a wrapped step', async (name) => {
+  it.each(['db1', `db1-${'x'.repeat(70)}`])('name %s beside each command', async (name) => {
     const next = `see 'reeve handlers log deploy'; if the event is still needed, fix the cause and run 'reeve handlers rerun deploy'`;
     const cluster = { ...replies['cluster-health'], problems: [{ ...problem, next, members: [name] }] };
     const screen = { interactive: true, size: () => ({ columns: 80, rows: 60 }) };
     const { stdout } = await runWith({ ...old, 'cluster-health': cluster }, ['status'], { screen });
-    const [, step = ''] = /^ +on db1\S* (.*(?:\n {10}.*)+)/m.exec(stdout) ?? [];
-    expect(step.replace(/\n +/g, ' ')).toBe(next);
+    const clauses = stdout.matchAll(/^ +on db1\S* (.*)/gm).map(([, clause]) => clause);
+    expect(clauses.toArray().join(' ')).toBe(next);
   });
 
   it.each([40, 60, 80])('keep each command whole in %i columns', async (columns) => {
