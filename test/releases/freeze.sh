@@ -13,7 +13,7 @@ cd /mnt
 echo 00000000-0000-4000-8000-000000000001 >boot-id
 mount --bind boot-id /proc/sys/kernel/random/boot_id
 trap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT
-export HOME=/mnt XDG_RUNTIME_DIR=/mnt
+export HOME=/mnt XDG_RUNTIME_DIR=/mnt REEVE_PLAIN=1
 
 reeve() { SERF_RPC_ADDR=unix:/mnt/state/rpc.sock node "$program" "$@"; }
 has_key() { node "$program" config schema | grep "\"$1\": {" >/dev/null; }
@@ -271,6 +271,39 @@ if [ -e "$1/src/features/services/catalog/saved-documents.ts" ]; then
   kill -TERM $!
   wait $! || true
   install -D -m 644 -t "$here/$2/catalog" catalog/{service-documents,peers}.json
+fi
+
+# A balancer that has probed a server, and that server's host after a deploy.
+if [ -e "$1/src/features/drain/serving/used-by.ts" ]; then
+  mkdir balancer
+  node -e 'http.createServer((_, reply) => reply.end()).listen(8080)' &
+  node "$program" recipe add nginx -config-dir=/mnt/balancer -systemd=false -target=/mnt/upstream.conf -set port=8080 -set reload=true
+  node "$program" run -node=lb -bind=127.0.0.16 -rpc-addr=none -config-dir=balancer -state-dir=/mnt/probing >probing.log 2>&1 &
+  await grep 'agent running' probing.log
+  echo '{ "checks": { "app": { "http": "http://127.0.0.1:8080/", "passes": 1 } },
+    "jobs": { "deploy": { "run": "true", "drain": true, "drain_wait": "100ms", "signers": "none" } } }' >served.json
+  for n in 1 2; do
+    node "$program" run -node=app$n -bind=127.0.0.2$n -rpc-addr=none -tag=role=web -join=127.0.0.16 \
+      -config-file=served.json -state-dir=/mnt/served$n >served$n.log 2>&1 &
+    await grep 127.0.0.2$n upstream.conf
+  done
+  reeve() { SERF_RPC_ADDR=unix:/mnt/served1/rpc.sock node "$program" "$@"; }
+  reeve job run -stdin=false -batch=1 -min-healthy=0 -node=app1 deploy
+  await grep '"isOwed":false' served1/used-by.json
+  install -D -m 644 -t "$here/$2/serving" probing/probes.json served1/used-by.json
+fi
+
+# A service that has crashed with a temporary tag, after a typo in its configuration.
+if [ -e "$1/src/agent/reload/config-copy.ts" ]; then
+  echo '{ "tags": { "role": "web" } }' >typo.json
+  NOTIFY_SOCKET=/mnt/notify node "$program" run -node=app1 -bind=127.0.0.18 -rpc-addr=none -config-file=/mnt/typo.json -state-dir=/mnt/crashed >crashed.log 2>&1 &
+  reeve() { SERF_RPC_ADDR=unix:/mnt/crashed/rpc.sock node "$program" "$@"; }
+  await reeve tags -set ready=yes
+  echo '{ "tags": { "role": "db" }' >typo.json
+  reeve reload || true
+  await test -e crashed/loaded-config.json
+  kill -9 $!
+  install -D -m 644 -t "$here/$2/crashed" typo.json crashed/{temporary-tags,loaded-config}.json
 fi
 
 # The state that a restart hands over, with a user event that is three seconds old.
