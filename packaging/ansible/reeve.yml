@@ -45,13 +45,20 @@
         - reeve_tokens | length == 0
         - inventory_hostname != reeve_seeds[0] or asked.results | rejectattr('rc', 'defined') | list | length > 0
 
+    - name: Read the checksums of the configuration
+      ansible.builtin.find:
+        paths: /etc/reeve
+        get_checksum: true
+      register: files_before
+      no_log: true
+
     # Neither command replaces an existing key. Use `reeve keys` to rotate the key of a running cluster.
     - name: Join the cluster, or start it on the first host
       ansible.builtin.command:
         argv: "{{ ['reeve', 'join'] + reeve_tags + ['-'] if reeve_tokens else ['reeve', 'init'] + reeve_tags }}"
         stdin: "{{ reeve_tokens[0] | default('') }}"
       register: setup
-      changed_when: "'Wrote ' in setup.stdout | default('')"
+      changed_when: false
       failed_when: false
       no_log: true
 
@@ -59,6 +66,14 @@
       ansible.builtin.fail:
         msg: "{{ setup.stderr | default('reeve did not run') }}"
       when: setup.rc | default(1) != 0
+
+    - name: Report whether the setup has changed the configuration
+      ansible.builtin.find:
+        paths: /etc/reeve
+        get_checksum: true
+      register: files_after
+      changed_when: files_after.files | map(attribute='checksum') | sort != files_before.files | map(attribute='checksum') | sort
+      no_log: true
 
     - name: Wait until the agent is ready
       ansible.builtin.command: reeve health -ready

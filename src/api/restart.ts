@@ -4,7 +4,6 @@ import * as s from './schema.ts';
 export const RESTART_RECORD = s.object({ pid: s.count, version: s.text });
 export type RestartRecord = s.Infer<typeof RESTART_RECORD>;
 
-/** The package's postinst looks for the first two words. */
 export function scheduledText(handler: string): string {
   return `Restart scheduled: the agent restarts when the run of handler '${handler}' has ended`;
 }

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { folderOfTest } from '../../support/folder.ts';
@@ -55,25 +55,21 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
   });
 
   it.each([
-    [
-      'creates the file for a plain member that cannot',
-      'Restart complete',
-      '/etc/reeve/plain is missing',
-      true,
-    ],
-    ['does not open a closed host', 'Restart complete', 'neither a gossip key nor /etc/reeve/plain', false],
-    ['does not restore a deleted file', 'Restart scheduled', '/etc/reeve/plain is missing', false],
-  ])('at an upgrade, %s', (_title, restart, health, isCreated) => {
+    ['accepts a restart that succeeds, whatever it prints', 'echo done', 0, false],
+    ['fails if the new process cannot start', 'echo the new process cannot start; exit 1', 1, false],
+    ['keeps an agent that has cancelled the restart', 'echo The restart was cancelled; exit 1', 0, false],
+    ['kills an agent that does not respond', 'exit 1', 0, true],
+  ])('at an upgrade, %s', (_title, restart, code, isKilled) => {
     const bin = folderOfTest();
-    const reeve = `case $1 in restart) echo '${restart}' ;; health) echo '${health}'; exit 1 ;; esac`;
-    for (const [name, line] of Object.entries({ getent: '', systemctl: 'echo 7', reeve }))
+    const reeve = `case $1 in restart) ${restart} ;; esac`;
+    const systemctl = `case $1 in kill) touch ${bin}/killed ;; show) [ -e ${bin}/killed ] && echo 8 || echo 7 ;; esac`;
+    for (const [name, line] of Object.entries({ getent: '', systemctl, reeve }))
       writeFileSync(join(bin, name), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
-    const script = `mount -t tmpfs none /run; mount -t tmpfs none /etc; mkdir -p /run/systemd/system /etc/reeve
-      sed s/policy-rc.d/none/ "$1" | PATH=$0:$PATH sh -s configure 1 >/dev/null; ls /etc/reeve`;
+    const script = `mount -t tmpfs none /run; mkdir -p /run/systemd/system
+      sed s/policy-rc.d/none/ "$1" | PATH=$0:$PATH sh -s configure 1`;
     const run = spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST], { encoding: 'utf8' });
-    expect(run.status, run.stderr).toBe(0);
-    expect(run.stdout).toBe(isCreated ? 'plain\n' : '');
-    expect(run.stderr.includes('has created /etc/reeve/plain')).toBe(isCreated);
+    expect(run.status, run.stderr).toBe(code);
+    expect(existsSync(join(bin, 'killed'))).toBe(isKilled);
   });
 
   it.each([
@@ -98,7 +94,8 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
     const bin = folderOfTest();
     for (const name of ['getent', 'systemctl', 'reeve'])
       writeFileSync(join(bin, name), `#!/bin/sh\necho ${name} "$1" >>${bin}/calls\n`, { mode: 0o755 });
-    const script = 'mount -t tmpfs none /run; mkdir -p /run/systemd/system; PATH=$0:$PATH sh "$1" configure';
+    const script =
+      'mount -t tmpfs none /run; mkdir -p /run/systemd/system; PATH=$0:$PATH sh "$1" configure 1';
     expect(spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST]).status).toBe(0);
     expect(readFileSync(join(bin, 'calls'), 'utf8')).not.toMatch(/^reeve|^systemctl (?:kill|start)/m);
   });

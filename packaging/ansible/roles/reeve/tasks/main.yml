@@ -62,9 +62,10 @@
   ansible.builtin.command:
     cmd: sh -e
     stdin: |
+      release() { reeve "$@" -format=json | grep -o '"version": *"[^"]*"'; }
       if dpkg -s reeve 2>/dev/null | grep -q '^Status:.*half-configured'; then
         dpkg --configure reeve
-      elif running=$(reeve info | grep 'version = reeve ') && [ "v${running##* }" != "$(reeve version | sed -n 's/^reeve //p')" ]; then
+      elif running=$(release health -live) && [ "$running" != "$(release version)" ]; then
         reeve restart
       fi
   when: reeve_package | length > 0 and reeve_host.active

@@ -22,17 +22,22 @@
   when: not reeve_package.endswith('.rpm')
 
 # The apt module needs python3-apt, which minimal images lack.
+# The package creates its user, and then stays half-configured if the new version cannot start. That gives exit code 75.
 - name: Install the Debian package # noqa: command-instead-of-module
-  ansible.builtin.command: >-
-    apt-get install --yes --allow-downgrades --no-install-recommends
-    -o DPkg::Lock::Timeout=120 -o DPkg::Options::=--force-confold {{ reeve_package_file }}
+  ansible.builtin.shell: |
+    package={{ reeve_package_file | quote }}
+    apt-get install --yes --allow-downgrades --no-install-recommends \
+      -o DPkg::Lock::Timeout=120 -o DPkg::Options::=--force-confold "$package" && exit
+    state=$(dpkg-query --show --showformat='${Version} ${db:Status-Status}' reeve 2>/dev/null)
+    [ "$state" = "$(dpkg-deb --field "$package" Version) half-configured" ] && getent passwd reeve >/dev/null && exit 75
+    exit 1
   environment:
     DEBIAN_FRONTEND: noninteractive
     LC_ALL: C.UTF-8
   register: reeve_apt
   changed_when: "'Setting up reeve' in reeve_apt.stdout"
   # The role may be about to correct the configuration. A later task finishes this upgrade, or fails.
-  failed_when: reeve_apt.rc != 0 and 'the new version cannot start' not in reeve_apt.stdout + reeve_apt.stderr
+  failed_when: reeve_apt.rc not in [0, 75]
   when: not reeve_package.endswith('.rpm')
 
 - name: Find the package manager
