@@ -94,14 +94,14 @@ function definedFields<T extends object>(fields: { readonly [K in keyof T]: T[K]
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
 }
 
-export const LOG: RemoteRule = {
+const LOG: RemoteRule = {
   needs: 'key',
   accepts: hasShortName,
   redact: (runs: readonly RunRecord[], isAdmin, { name }: { readonly name: string }) =>
     runs.map((run) => redactRun(run, name, isAdmin)),
 };
 
-export const LOST: RemoteRule = {
+const LOST: RemoteRule = {
   needs: 'key',
   accepts: hasShortName,
   redact: ({ events, unlisted, forgotten }: LostRecord, isAdmin) => ({
@@ -122,7 +122,7 @@ interface RerunRequest {
 }
 
 /** A member could send the lost event anyway. Any other rerun may repeat a `poweroff` on a healthy host. */
-export const RERUN: RemoteRule = {
+const RERUN: RemoteRule = {
   needs: 'key',
   changes: true,
   accepts: (request: RerunRequest) =>
@@ -140,6 +140,18 @@ export const RERUN: RemoteRule = {
 /** The reply of `inventory` depends on `remote_admin`, and the others need that key, so they have nothing to hide. */
 const whole = (reply: unknown): unknown => reply;
 
-export const INVENTORY: RemoteRule = { needs: 'key', redact: whole };
-export const ADMIN_CHANGE: RemoteRule = { needs: 'admin', changes: true, redact: whole };
-export const DISMISS_ALL: RemoteRule = { ...ADMIN_CHANGE, accepts: hasShortName };
+const ADMIN_CHANGE: RemoteRule = { needs: 'admin', changes: true, redact: whole };
+
+/**
+ * The operations that other members may request, through `on-members`. The rules are not fields of `OPERATIONS`, because
+ * the library publishes the type of that table.
+ */
+export const REMOTE_RULES = {
+  'handler-log': LOG,
+  'handler-rerun': RERUN,
+  'handler-lost': LOST,
+  'handler-dismiss': ADMIN_CHANGE,
+  'handler-dismiss-all': { ...ADMIN_CHANGE, accepts: hasShortName },
+  reload: ADMIN_CHANGE,
+  inventory: { needs: 'key', redact: whole },
+} satisfies Record<string, RemoteRule>;
