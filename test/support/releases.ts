@@ -27,6 +27,9 @@ export const COMMITS = {
   '3.0.0': '9d18d6e57',
 };
 
+/** The release from which hosts upgrade, and to which they roll back. */
+export const PREVIOUS = { version: '3.0.0', commit: COMMITS['3.0.0'] };
+
 export const RELEASES = Object.keys(COMMITS);
 
 export function releasesSince(first: keyof typeof COMMITS): readonly string[] {

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { folderOfFile } from '../../support/folder.ts';
 import { blocksUnder } from '../../support/guides.ts';
-import { earlierDebianPackage, hasCommit } from '../../support/host/earlier-release.ts';
+import { hasCommit, previousDebianPackage } from '../../support/host/earlier-release.ts';
 import type { Host } from '../../support/lab/host.ts';
 import { copyDebianPackage } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import { onTerminal, withSsh } from '../../support/lab/operator.ts';
-import { COMMITS } from '../../support/releases.ts';
+import { PREVIOUS } from '../../support/releases.ts';
 
-/** A plain cluster of 2.0.0 upgrades, scales out, and gets a key. Each test continues with the cluster of the previous one. */
+/** A plain cluster of the previous release upgrades, scales out, and gets a key. Each test continues with the cluster of the previous one. */
 
 const WHAT = 'the upgrade of a plain cluster';
 const MAX_BUILD_MS = 300_000;
@@ -27,21 +27,23 @@ const aliveOn = (host: Host): string =>
   host.run('reeve members -status=alive | cut -d" " -f1 | sort | xargs').text.trim();
 const statusOf = (host: Host): string => host.succeed('systemctl show -P StatusText reeve').trim();
 
-describe.runIf(canRunLab(WHAT) && hasCommit(COMMITS['2.0.0'], WHAT))(WHAT, { timeout: 240_000 }, () => {
+describe.runIf(canRunLab(WHAT) && hasCommit(PREVIOUS.commit, WHAT))(WHAT, { timeout: 240_000 }, () => {
   const work = folderOfFile();
   let lab: Lab<'lb' | 'web1' | 'web2'>;
   let members: Host[];
   const events = (): string[] => members.map((host) => host.succeed('cat /srv/events'));
 
   beforeAll(async () => {
-    const earlier = earlierDebianPackage(COMMITS['2.0.0'], work);
+    const earlier = previousDebianPackage(work);
     lab = await startLab(['lb', 'web1', 'web2']);
     members = [lab.hosts.lb, lab.hosts.web1];
     copyDebianPackage(Object.values(lab.hosts), '/opt/new');
     for (const host of members) {
       host.copy(earlier, '/opt/old');
       await install(host, 'old');
-      await host.succeedAsync(`echo '${SITE}' >/etc/reeve/site.json; systemctl enable --now reeve`);
+      await host.succeedAsync(
+        `echo '${SITE}' >/etc/reeve/site.json; touch /etc/reeve/plain; systemctl enable --now reeve`,
+      );
     }
     const hasBoth = (text: string): boolean => text.includes('lb') && text.includes('web1');
     for (const host of members)
@@ -51,8 +53,7 @@ describe.runIf(canRunLab(WHAT) && hasCommit(COMMITS['2.0.0'], WHAT))(WHAT, { tim
 
   it('upgrades, rolls back and upgrades again without a member event', async () => {
     const before = events();
-    for (const host of members) expect(await install(host, 'new')).toContain('has created /etc/reeve/plain');
-    for (const release of ['old', 'new'] as const)
+    for (const release of ['new', 'old', 'new'] as const)
       for (const host of members) expect(await install(host, release)).not.toContain('/etc/reeve/plain');
     expect(await lab.hosts.lb.succeedAsync('reeve query up')).toContain('Total Responses: 2');
     expect(events()).toEqual(before);

@@ -1,7 +1,9 @@
-import { cpSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { VERSION } from '../../../src/base/release.ts';
+import { AGENT } from '../../support/agents.ts';
+import { earlierProgram, hasCommit } from '../../support/host/earlier-release.ts';
 import { describeWithHaproxy, HAPROXY_BIN } from '../../support/interop.ts';
 import {
   invalidVersions,
@@ -12,18 +14,18 @@ import {
   report,
 } from '../../support/load-balancer/phases.ts';
 import { BALANCER, MAX_CHANGE_MS, Site } from '../../support/load-balancer/site.ts';
+import { PREVIOUS } from '../../support/releases.ts';
 import { removeFolder } from '../../support/remove-folder.ts';
 import { until } from '../../support/until.ts';
 
 /**
- * Ten hosts get a new release, one after another, while clients send 100 requests per second. As in the Debian package,
+ * Ten hosts upgrade from the previous release, one after another, while clients send 100 requests per second. As in the Debian package,
  * the program on disk is replaced and each agent restarts itself. No member and no client may notice.
  */
 
-const ROOT = join(import.meta.dirname, '../../..');
+const WHAT = 'a rolling upgrade of ten hosts';
 const WEBS = Array.from({ length: 9 }, (_, at) => `web${at}`);
 const HOSTS = [...WEBS, BALANCER];
-const OLD_VERSION = '0.0.9';
 /** Requests that each phase must contain. */
 const MIN_REQUESTS = 50;
 /** A web server that stalls on a busy machine must not cause a failed request. */
@@ -32,21 +34,12 @@ const HAPROXY_DEFAULTS = ['timeout connect 9s', 'timeout server 9s'];
 let site: Site | undefined;
 afterAll(() => site?.close());
 
-/** Copies this release's program. The code caches contain the version, so they are neither copied nor kept. */
-function install(folder: string): void {
+/** Replaces the installed program, and returns its path. The code caches are neither copied nor kept. */
+function install(at: Site, program: string): string {
+  const folder = join(at.folder, 'installed');
   removeFolder(folder);
-  cpSync(join(ROOT, 'dist/bin'), folder, { recursive: true, filter: (path) => !/\.js\.\w+-v/.test(path) });
-}
-
-/** This release's program, which tells another version. */
-function renumbered(folder: string): string {
-  const old = join(folder, 'old');
-  install(old);
-  for (const name of readdirSync(old).filter((one) => one.endsWith('.js'))) {
-    const text = readFileSync(join(old, name), 'latin1');
-    writeFileSync(join(old, name), text.replace(`"${VERSION}"`, `"${OLD_VERSION}"`), 'latin1');
-  }
-  return join(old, 'agent.js');
+  cpSync(dirname(program), folder, { recursive: true, filter: (path) => !/\.js\.\w+-v/.test(path) });
+  return join(folder, 'agent.js');
 }
 
 function startAgent(at: Site, host: string, program?: string): void {
@@ -78,7 +71,7 @@ async function started(): Promise<Site> {
   });
   site = made;
   await Promise.all(WEBS.map((web) => made.startWeb(web)));
-  const old = renumbered(made.folder);
+  const old = install(made, earlierProgram(PREVIOUS.commit, made.folder));
   for (const host of HOSTS) startAgent(made, host, old);
   for (const host of HOSTS) await made.untilAlive(host, HOSTS.length);
   await listed(made, WEBS);
@@ -103,16 +96,18 @@ async function upgrade(at: Site, host: string): Promise<void> {
   await until('more requests', () => at.asked.length >= before + MIN_REQUESTS, MAX_CHANGE_MS);
 }
 
-describeWithHaproxy('a rolling upgrade of ten hosts', () => {
-  it('loses no request, and no member sees another fail', { timeout: 180_000 }, async () => {
+describeWithHaproxy(WHAT, () => {
+  const withPrevious = it.runIf(hasCommit(PREVIOUS.commit, WHAT));
+
+  withPrevious('loses no request, and no member sees another fail', { timeout: 180_000 }, async () => {
     const at = await started();
     const before = await versions(at);
     const reloadsBefore = at.versions().length;
-    install(join(at.folder, 'old'));
+    install(at, AGENT);
     const phases: Phase[] = [];
     for (const host of HOSTS) phases.push(await phase(host, () => upgrade(at, host)));
     expect(await versions(at)).toEqual(new Set([`reeve ${VERSION}`]));
-    expect(before).not.toContain(`reeve ${VERSION}`);
+    expect(before).toEqual(new Set([`reeve ${PREVIOUS.version}`]));
 
     // A failure that an upgrade had caused would be reported before this later one.
     const reloads = at.versions().length;

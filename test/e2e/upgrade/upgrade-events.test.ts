@@ -14,7 +14,6 @@ describe('an agent that is killed and restarted', () => {
     const log = join(folder, 'ran');
     const ran = (): string[] => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []);
     const config = join(folder, 'web.json');
-    // Older releases hold every coalescing event for a second.
     writeFileSync(config, '{"event_hold":"1s"}');
     const start = (...args: string[]): Promise<Daemon> =>
       startReeve({
@@ -48,7 +47,7 @@ describe('an agent that is killed and restarted', () => {
     await handled('query');
     await restart();
 
-    // The upgrade from an older release, while the agent holds an event back to coalesce it.
+    // `handlers wait` also covers an event that the agent holds back to coalesce it.
     await send('held', true);
     expect((await agent.cli(['handlers', 'wait'])).code).toBe(0);
     await restart();

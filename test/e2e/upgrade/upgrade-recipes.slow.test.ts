@@ -3,22 +3,19 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { VERSION } from '../../../src/base/release.ts';
 import { folderOfFile } from '../../support/folder.ts';
-import { earlierDebianPackage, hasCommit } from '../../support/host/earlier-release.ts';
+import { hasCommit, previousDebianPackage } from '../../support/host/earlier-release.ts';
+import { START_APP } from '../../support/lab/balancer-pair.ts';
+import { addEventHandlers, expectEachEventOnce, startSending } from '../../support/lab/event-stream.ts';
 import { copyDebianPackage } from '../../support/lab/install.ts';
 import { canRunLab, type Lab, MAX_LAB_START_MS, startLab } from '../../support/lab/lab.ts';
 import { Load } from '../../support/lab/load.ts';
-import { COMMITS } from '../../support/releases.ts';
+import { PREVIOUS } from '../../support/releases.ts';
 
 /** A load balancer with installed recipes changes its package. Each test continues with the cluster of the one before. */
 
-const PREVIOUS = { commit: COMMITS['2.0.0'], version: '2.0.0' };
 const MAX_BUILD_MS = 300_000;
 const WHAT = 'an upgrade with installed recipes';
 const NGINX = '/usr/sbin/nginx';
-
-const APP = `
-printf '%s\\n' 'frontend app' 'mode http' 'bind :9000' "http-request return content-type text/plain string $(hostname)" >/etc/app.cfg
-systemd-run --unit=app haproxy -db -dR -f /etc/app.cfg`;
 
 const backend = (name: string, port: number, own = '10.0.0.1'): string =>
   `'listen ${name}' 'bind :${port}' 'option httpchk' 'server a ${own}:9000 check' 'server b 10.0.0.2:9000 check'`;
@@ -39,21 +36,10 @@ const RECIPES = [
   "haproxy -name socket -set backend=socket -set reload='/etc/reeve/socket.sh socket systemctl reload haproxy'",
 ];
 
-/** Omits `/etc/reeve/plain`, which the upgrade of a plain cluster creates. */
 const FILES_AND_RELOADS = `
 stat -c '%n %i %y' /etc/hosts /etc/haproxy/haproxy.cfg /etc/nginx/conf.d/*.conf
-find /etc/reeve -type f ! -name plain | sort | xargs sha256sum
+find /etc/reeve -type f | sort | xargs sha256sum
 journalctl --sync; journalctl -u haproxy -u nginx | grep -E 'systemd.*(Reload|Start)'`;
-
-const COUNTER = JSON.stringify({ handlers: { count: { events: ['user:count'], run: 'cat >>/srv/ran' } } });
-
-/** A command that meets a restart may fail, so only the accepted events are recorded. */
-const SEND = `for number in $(seq 3000); do
-  [ ! -e /srv/stop ] || break
-  reeve event -coalesce=false count $number && echo $number >>/srv/sent
-  sleep 0.2
-done
-touch /srv/done`;
 
 const work = folderOfFile();
 let earlier: string | undefined;
@@ -68,18 +54,18 @@ describe
   let load: Load;
 
   beforeAll(async () => {
-    earlier ??= earlierDebianPackage(PREVIOUS.commit, work);
+    earlier ??= previousDebianPackage(work);
     lab = await startLab(['lb', 'web']);
     const { lb, web } = lab.hosts;
     copyDebianPackage([lb, web], `/opt/${VERSION}`);
     for (const host of [lb, web]) {
       host.copy(earlier, `/opt/${PREVIOUS.version}`);
-      await host.succeedAsync(`dpkg -i /opt/${PREVIOUS.version}/*.deb; ${APP}`);
-      host.succeed(`echo '${COUNTER}' >/etc/reeve/count.json`);
+      await host.succeedAsync(`dpkg -i /opt/${PREVIOUS.version}/*.deb; ${START_APP}`);
+      addEventHandlers(host);
     }
     if (kind === 'a plain') {
-      lb.succeed('systemctl enable --now reeve; reeve tags -save -set role=web');
-      web.succeed('systemctl enable --now reeve; reeve join -tag role=web 10.0.0.1');
+      lb.succeed('touch /etc/reeve/plain; systemctl enable --now reeve; reeve tags -save -set role=web');
+      web.succeed('touch /etc/reeve/plain; systemctl enable --now reeve; reeve join -tag role=web 10.0.0.1');
     } else {
       const token = lb.succeed('reeve init -tag role=web >/dev/null; reeve token -q').trim();
       web.succeed(`reeve join -tag role=web ${token}`);
@@ -88,7 +74,7 @@ describe
     lb.succeed(BALANCERS);
     for (const recipe of RECIPES) await lb.succeedAsync(`reeve recipe add ${recipe} -now`);
     load = new Load(lab.gateway, lb, 20, join(work, `load of ${kind}`));
-    web.succeed(`(${SEND}) </dev/null >/dev/null 2>&1 &`);
+    startSending(web);
   }, MAX_BUILD_MS + MAX_LAB_START_MS);
   afterAll(() => lab?.close());
 
@@ -137,13 +123,7 @@ describe
   });
 
   it('has neither lost nor repeated an event', async () => {
-    const { web } = lab.hosts;
-    await web.succeedAsync('touch /srv/stop; until [ -e /srv/done ]; do sleep 0.2; done');
-    expect(Number(web.succeed('wc -l </srv/sent'))).toBeGreaterThan(20);
-    for (const host of Object.values(lab.hosts)) {
-      const ran = (): string[] => host.succeed('cat /srv/ran').split('\n');
-      await expect.poll(ran).toEqual(expect.arrayContaining(web.succeed('cat /srv/sent').split('\n')));
-      expect(host.succeed('sort /srv/ran | uniq -d')).toBe('');
-    }
+    const { accepted } = await expectEachEventOnce([lab.hosts.web], Object.values(lab.hosts));
+    expect(accepted).toBeGreaterThan(20);
   });
 });

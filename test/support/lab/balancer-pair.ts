@@ -2,6 +2,11 @@
 
 import type { Host } from './host.ts';
 
+/** Starts an application on port 9000, which answers with the name of its host. */
+export const START_APP = `
+printf '%s\\n' 'frontend app' 'mode http' 'bind :9000' "http-request return content-type text/plain string $(hostname)" >/etc/app.cfg
+systemd-run --unit=app haproxy -db -dR -f /etc/app.cfg`;
+
 /** Each HAProxy answers with the name of its host. The backend exists only for the recipe. */
 export function startHaproxy(servers: readonly Host[]): string {
   return `
