@@ -11,9 +11,9 @@ while IFS="$tab" read -r name _ rest; do
     # Member names are untrusted input, and a semicolon would start a new field of the Nagios command.
     '' | -* | *[!A-Za-z0-9.-]*) printf 'Skipped a member whose name is not a host name: %s\n' "$name" >&2; continue ;;
   esac
-  # The tag ends as in '(anna; until 2100-01-01 12:00 UTC)'. Up to reeve 1.1.0, it has a comma instead of the semicolon.
+  # The tag ends as in '(anna; until 2100-01-01 12:00 UTC)'.
   until=$(printf '%s\n' "$rest" |
-    sed -En "s/(^|.*[,$tab])maint=.*[;,] until ([0-9]{4}-[0-9]{2}-[0-9]{2} [0-9]{2}:[0-9]{2}) UTC\).*/\2/p")
+    sed -En "s/(^|.*[,$tab])maint=.*; until ([0-9]{4}-[0-9]{2}-[0-9]{2} [0-9]{2}:[0-9]{2}) UTC\).*/\2/p")
   end=$([ -z "$until" ] || date -d "$until +0000" +%s) || end=
   known=$(cat "downtime/$name.end" 2>/dev/null) || known=
   if [ "$end" = "$known" ]; then continue; fi

@@ -1,7 +1,12 @@
 // Says what the members are that cannot report problems, in `status`, `why` and the web UI.
 
 export const EMBEDDED_MEMBER = 'an application that uses the library';
-export const FOREIGN_MEMBER = 'Serf or an older reeve';
+export const FOREIGN_MEMBER = 'Serf';
+
+/** For a member that cannot report problems. Every agent of reeve can, so only an application announces a release. */
+export function isEmbedded({ agent }: { readonly agent?: string | undefined }): boolean {
+  return agent !== undefined;
+}
 
 interface NotAsked {
   readonly not_asked?: readonly string[] | undefined;

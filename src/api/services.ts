@@ -143,7 +143,7 @@ export interface ServiceCatalog {
 
 /**
  * Without a name, or with an empty name, the request is for all services. `brief` lets the agent omit the healthy
- * instances, which are still counted. An older agent ignores it.
+ * instances, which are still counted.
  */
 export const SERVICES_REQUEST = s.request({ name: s.optional(s.text), brief: s.optional(s.flag) });
 

@@ -1,7 +1,5 @@
 // The packaged service gossips without a key only if this file exists. Without either, the service is closed.
 // Any other agent refuses to start instead.
-// The file is not a configuration key, because 2.0.0 refuses an unknown key, and a host must be able to get the file
-// before an upgrade and keep it during a rollback.
 
 export const PLAIN_FILE = '/etc/reeve/plain';
 /** With the value 1, this variable acts like the file, except in the packaged service. */

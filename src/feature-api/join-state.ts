@@ -42,7 +42,7 @@ export function joinState(host: JoinHost): JoinState {
 
 /** Returns a test that is true if DNS, the Consul API and `/v1/sd` may answer. Call this function when the agent starts. */
 export function memberListTest(host: JoinHost & Pick<FeatureHost, 'stores'>): () => boolean {
-  // After `reeve restart`, the new process has the member list of the previous process. Release 2.0.0 reads the same key.
+  // After `reeve restart`, the new process has the member list of the previous process. The previous release uses the same key.
   const hadJoined: boolean =
     host.stores.carry('dns', () => (hadJoined || joinState(host) === 'joined' ? 'ready' : undefined)) ===
     'ready';

@@ -8,7 +8,7 @@ import { MEMBER_STATUSES } from '../events/event.ts';
 import { instanceEntry, type ViewEntry } from '../view-policy/entries.ts';
 
 export const SAVED_HOST = s.object({
-  /** Set if the member itself is the entry. 0.3.0 ignores such a host, because it has no instances. */
+  /** Set if the member itself is the entry. */
   name: s.optional(s.text),
   addr: s.text,
   port: s.count,

@@ -1,7 +1,7 @@
-import { EMBEDDED_MEMBER, FOREIGN_MEMBER } from '../../api/not-asked.ts';
+import { EMBEDDED_MEMBER, FOREIGN_MEMBER, isEmbedded } from '../../api/not-asked.ts';
 import { capital } from '../../base/format.ts';
 import type { MemberInfo } from '../../events/event.ts';
-import { type Answer, isEmbedded } from '../health/cluster-health.ts';
+import type { Answer } from '../health/cluster-health.ts';
 import type { PartialExplanation } from './facts.ts';
 
 /** Reports that this node reaches the member only over TCP. A Serf agent cannot report that itself. */

@@ -33,8 +33,6 @@ export const RECORD = s.object({
   omitted: s.optional(s.object({ unlisted: COUNTS, overflow: COUNTS })),
   changed: s.optional(s.list(s.object(STATE_FIELDS))),
   ended: s.optional(s.list(s.count)),
-  /** Without this flag, release 2.0.0 discards the list of a handler with `skip_stale`. */
-  skipsStale: s.optional(s.flag),
   /** The lost events beyond the limits. */
   unlisted: COUNTS,
   /** The unfinished events beyond the limits. */
@@ -47,7 +45,7 @@ export type Entry = s.Infer<typeof ENTRY>;
 export type SharedEntry = s.Infer<typeof SHARED_ENTRY>;
 export type EntryState = Pick<Entry, keyof typeof STATE_FIELDS>;
 /** The fields that each of a handler's records repeats in full. */
-export type Summary = Pick<JournalRecord, 'skipsStale' | 'unlisted' | 'overflow' | 'gaps'>;
+export type Summary = Pick<JournalRecord, 'unlisted' | 'overflow' | 'gaps'>;
 
 export function countsJson(counts: Counts): { name: string; count: number }[] {
   return [...counts].map(([name, count]) => ({ name, count }));

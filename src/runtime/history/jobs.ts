@@ -29,7 +29,7 @@ const PHRASES: Readonly<Partial<Record<JobChange['state'], string>>> = {
 const shorten = (text: string): string =>
   text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}…` : text;
 
-/** Converts a change to a history entry. The entry's `text` is complete, because older clients print only that field. */
+/** Converts a change to a history entry. The entry's `text` is complete, because a client may print only that field. */
 export function jobFact({ id, job, node, state, by, signer, reason }: JobChange): Fact {
   const hasEnded = state === 'cancelled' || TARGET_STATES.some((known) => known === state && isResult(known));
   const people = [

@@ -201,6 +201,7 @@ function healthOf(node: string, isCutOff: boolean): HealthRecord {
     live: true,
     ready: !isCutOff,
     score: isCutOff ? 8 : 0,
+    version: '4.0.0',
     problems,
   };
 }

@@ -2,18 +2,14 @@ import { expect, it } from 'vitest';
 import { notAskedGroups } from '../../../src/api/not-asked.ts';
 import { clusterHealthOf } from '../../../src/features/health/cluster-health.ts';
 
-it('tells an embedded member from a Serf agent and from an agent before 1.0', () => {
-  const members = [
-    { name: 'app', agent: 'reeve 1.1.0' },
-    { name: 'serf1' },
-    { name: 'old', agent: 'reeve 0.3.0' },
-  ];
+it('tells an embedded member from a Serf agent', () => {
+  const members = [{ name: 'app', agent: 'reeve 3.0.0' }, { name: 'serf1' }];
   const answers = members.map((member) => ({
     member: { ...member, tags: new Map() },
     answer: 'unsupported' as const,
   }));
   expect(notAskedGroups(clusterHealthOf('web1', answers))).toEqual([
     { kind: 'an application that uses the library', names: ['app'] },
-    { kind: 'Serf or an older reeve', names: ['serf1', 'old'] },
+    { kind: 'Serf', names: ['serf1'] },
   ]);
 });

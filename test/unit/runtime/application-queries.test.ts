@@ -10,7 +10,6 @@ it('reports only a query that it has received, and that no subscription has take
   queries.received({ type: 'query', id: 1, name: 'reload' } as never);
   queries.received({ type: 'query', id: 2, name: 'relaod' } as never);
   await reader.return();
-  const resultOf = (id: number) =>
-    decodeReport(queries.replyTo({ ltime: '1', id, ageMs: 0, withResult: true }))?.result;
+  const resultOf = (id: number) => decodeReport(queries.replyTo({ ltime: '1', id, ageMs: 0 }))?.result;
   expect([1, 2, 3].map(resultOf)).toEqual([undefined, 'no handler', undefined]);
 });

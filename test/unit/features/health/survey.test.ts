@@ -19,7 +19,7 @@ function rig(peers: MemberInfo[], replies: Record<string, HealthProblem[] | stri
     state.asked.push(name);
     const reply = await Promise.resolve(replies[name] ?? 'ERR_DIRECT_TIMEOUT');
     if (typeof reply === 'string') throw new CodedError(reply, 'no answer');
-    return { problems: reply, absent: [{ node: 'db', name: 'postgres' }] };
+    return { problems: reply, absent: [{ node: 'db', name: 'postgres' }], jobs: [] };
   };
   const host = {
     clock: { now: () => state.now },
@@ -48,21 +48,21 @@ it('merges identical problems, and lists the worst first', async () => {
   ]);
 });
 
-it('warns about silent members, but not about ephemeral hosts, Serf or older releases', async () => {
+it('warns about silent members, but not about ephemeral hosts, Serf or library programs', async () => {
   const peers = [
     reeve('mute'),
     reeve('spot', { tags: ephemeralTags(true) }),
-    reeve('old'),
+    reeve('app'),
     member('serf'),
     reeve('dead', { status: 'failed' }),
   ];
-  const { survey, state } = rig(peers, { old: 'ERR_DIRECT_TOPIC' });
+  const { survey, state } = rig(peers, { app: 'ERR_DIRECT_TOPIC' });
   expect(await survey.report()).toMatchObject({
     problems: [{ text: '1 member did not answer, and may have problems: mute' }, DISK],
     silent: ['mute', 'spot'],
-    not_asked: ['old', 'serf'],
+    not_asked: ['app', 'serf'],
   });
-  expect(state.asked).toEqual(['mute', 'old', 'spot']);
+  expect(state.asked).toEqual(['app', 'mute', 'spot']);
 });
 
 it('asks only the wanted member, and shares its answer for three seconds', async () => {

@@ -343,12 +343,6 @@ describe('the file of an earlier release', () => {
   });
 });
 
-it('marks the list of a handler with skip_stale, so that release 2.0.0 keeps it after a rollback', () => {
-  const agent = start({ skipStale: true });
-  agent.run(purge(1), FAILED);
-  expect(agent.disk.journal.at(-1)).toMatchObject({ skipsStale: true });
-});
-
 it('ends a loss with skip_stale when the winner of its tie succeeds, so that a rerun cannot undo the winner', () => {
   const agent = start({ skipStale: true });
   agent.run(purge(1, 'v9'), FAILED);

@@ -65,7 +65,15 @@ export class FakeBackend implements HttpBackend {
   };
   jobList: JobList = { node: 'db1', jobs: [], runs: [] };
   readonly history = new Journal({ entries: 1_000, ageMs: Number.POSITIVE_INFINITY });
-  record: HealthRecord = { node: 'db1', status: 'ok', live: true, ready: true, score: 0, problems: [] };
+  record: HealthRecord = {
+    node: 'db1',
+    status: 'ok',
+    live: true,
+    ready: true,
+    score: 0,
+    version: '4.0.0',
+    problems: [],
+  };
 
   readonly operations: OperationHandlers = {
     ...stubOperations(),

@@ -108,18 +108,12 @@ export class Inquiry {
 
   #ask({ name, isDeclared }: JobHost): void {
     const { requests, run } = this.#context;
-    const { id, job } = run.plan.request;
+    const { job } = run.plan.request;
     this.#open += 1;
     requests.add((askedAt) => {
-      // Every agent answers `job-read`, which tells an agent of 2.0.0 from a program that uses the library.
-      if (!isDeclared) {
-        requests.send(name, 'job-read', { id, want: [] }, (now, reply) =>
-          this.#take(now, name, reply instanceof CodedError ? answerFor(reply) : 'unreported'),
-        );
-        return;
-      }
       requests.send(name, 'job-checks', { job, maxAgeMs: askedAt - this.since }, (now, reply) => {
         if (reply instanceof CodedError) return this.#take(now, name, answerFor(reply));
+        if (!isDeclared) return this.#take(now, name, 'unreported');
         if (reply.selector !== undefined) this.selectors.set(name, reply.selector);
         this.#take(now, name, reply.host ?? 'unreported');
       });

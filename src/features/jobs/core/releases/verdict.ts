@@ -11,7 +11,7 @@ export interface JobHost {
   readonly isInMaintenance: boolean;
 }
 
-/** `unreported` is the answer of an agent that lacks the job, or runs 2.0.0. A library program answers `unsupported`. */
+/** `unreported` is the answer of an agent that lacks the job. A library program answers `unsupported`. */
 export type Answer = HostReport | 'unreported' | 'unsupported' | 'silent';
 
 /** The run that every host should have. */

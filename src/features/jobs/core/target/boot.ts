@@ -9,7 +9,7 @@ export function formatBootId(kernelId: string, initStartMs: number | undefined):
   return initStartMs === undefined ? kernelId : `${kernelId}${SEPARATOR}${initStartMs}`;
 }
 
-/** Splits a boot ID for storage. Earlier releases compare the stored `bootId` with the kernel's ID. */
+/** Splits a boot ID for storage. Earlier releases have stored only the kernel's ID in `bootId`. */
 export function storedBoot(id: string | undefined): Pick<Attempt, 'bootId' | 'initStartMs'> {
   const [bootId, start] = id?.split(SEPARATOR) ?? [];
   return {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import type { HostReport } from '../../../../../../src/api/releases.ts';
+import { CodedError } from '../../../../../../src/base/errors.ts';
 import { uncoordinatedRun } from '../../../../../../src/features/jobs/core/coordinator/resume.ts';
 import { FAILING, Rig, statesOf, webs } from './rig.ts';
 
@@ -38,6 +39,12 @@ it('fails a run that was not watched if an updated host fails its checks, and ke
     ['failed', 'succeeded', 'succeeded'],
     0,
   ]);
+});
+
+it('fails if a target cannot report its release', () => {
+  const { rig, end } = beforeEnd();
+  rig.host('web1').report = new CodedError('ERR_DIRECT_TOPIC', 'unknown topic');
+  expect(end(0)).toMatchObject({ state: 'failed', reason: expect.stringContaining('web1') });
 });
 
 it('waits for a fresh result of the checks', () => {

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import type { Rollout } from '../../../../../../src/api/jobs.ts';
-import { CodedError } from '../../../../../../src/base/errors.ts';
 import { FAILING, Rig, startsOf, statesOf, webs } from './rig.ts';
 
 function watched(rollout: Partial<Rollout> = {}) {
@@ -56,12 +55,9 @@ it('watches the next host if the canary enters maintenance', () => {
   expect([rig.running, run.status().reason]).toEqual([[], 'watching the checks of web2 in service for 30s']);
 });
 
-it.each([
-  ['has no checks', { checks: { result: 'none' } } as const],
-  ['lacks the request', new CodedError('ERR_DIRECT_TOPIC', 'unknown topic')],
-])('does not wait for a canary that %s', (_title, report) => {
+it('does not wait for a canary that has no checks', () => {
   const { rig } = watched();
-  rig.host('web1').report = report;
+  rig.host('web1').report = { checks: { result: 'none' } };
   rig.pass(1_000);
   expect(rig.running).toEqual(['web2']);
 });
