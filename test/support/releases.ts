@@ -25,6 +25,7 @@ export const COMMITS = {
   '1.1.0': 'bc00093f',
   '2.0.0': '0d6cfdc2',
   '3.0.0': '9d18d6e57',
+  '4.0.0': '4b9e43bc4',
 };
 
 /** The release from which hosts upgrade, and to which they roll back. */

@@ -5,9 +5,12 @@ import { readRoute } from '../../../../src/agent/config/route-file.ts';
 import { CloneGuard } from '../../../../src/agent/state/clone-guard.ts';
 import { recordRetiredKeys } from '../../../../src/agent/state/retired-keys.ts';
 import { PeerFile, rosterJson } from '../../../../src/agent/state/saved-peers.ts';
+import { TemporaryTags } from '../../../../src/agent/state/temporary-tags.ts';
 import { GuardStateFile, stateJson } from '../../../../src/feature-api/guard-state.ts';
 import { AgentChecks } from '../../../../src/features/checks/feature.ts';
 import { Listings } from '../../../../src/features/drain/listings.ts';
+import { Proofs } from '../../../../src/features/drain/serving/proofs.ts';
+import { UsedBy } from '../../../../src/features/drain/serving/used-by.ts';
 import { openDutyStore } from '../../../../src/features/duties/state.ts';
 import { memberFile, readMembers, savedMember } from '../../../../src/handlers/member-events/ledger-file.ts';
 import { journalFile, LostJournal } from '../../../../src/handlers/user-events/lost-journal.ts';
@@ -211,5 +214,25 @@ describe.each(releasesSince('3.0.0'))('the state of release %s', (release) => {
     await expect
       .poll(() => JSON.parse(readFileSync(stores.files.pathOf('listings.json'), 'utf8')))
       .toMatchObject({ balancers: ['lb'], notified: ['web2', 'web3'] });
+  });
+});
+
+describe.each(releasesSince('4.0.0'))('the state of release %s', (release) => {
+  it('yields the probes that have passed, and the pools that could use the host', () => {
+    const stores = testStores(frozenState(release, 'serving'));
+    expect(new Proofs(stores).has('nginx/web', 'http /')).toBe(true);
+    expect(new UsedBy(stores).usesOn('lb')).toEqual([{ id: 'nginx/web', fixedPorts: [8080] }]);
+  });
+
+  it('yields the temporary tags after a crash', () => {
+    const directory = frozenState(release, 'crashed');
+    const { boot } = JSON.parse(readFileSync(join(directory, 'temporary-tags.json'), 'utf8'));
+    const tags = new Map([['role', 'web']]);
+    const config = () => ({ tags, allTags: tags, values: { protocol: 5 } });
+    const restored = new TemporaryTags(
+      { stores: testStores(directory), boot, config, warn: expect.fail },
+      tags,
+    );
+    expect(Object.fromEntries(restored.tags)).toEqual({ role: 'web', ready: 'yes' });
   });
 });
