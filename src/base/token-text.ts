@@ -44,3 +44,10 @@ export function hideTokens(text: string): string {
 
 export const TOKEN_AS_ADDRESS =
   "a join token was given as an address, so it was not used. Pass the token to 'reeve join' on the new host";
+
+/** The file in the state directory by which `run` knows that a join token has left its key there. */
+export const TOKEN_CONFIG_FILE = 'token-config.json';
+
+export function hasTokenVariable(env: Readonly<Record<string, string | undefined>>): boolean {
+  return Boolean(env['REEVE_JOIN_TOKEN'] || env['REEVE_JOIN_TOKEN_FILE']);
+}

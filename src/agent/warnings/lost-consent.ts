@@ -1,19 +1,19 @@
 // An agent outside the packaged service needs consent at every start, so it does not start once the file is deleted.
 
 import type { HealthProblem } from '../../api/health.ts';
-import { ALLOW_PLAIN, PLAIN_FILE } from '../../base/plain-file.ts';
+import { PLAIN_FILE } from '../../base/plain-file.ts';
 import type { Feature } from '../../feature-api/feature.ts';
 import type { FeatureHost } from '../../feature-api/feature-host.ts';
 import { hasGossipKey } from '../../features/jobs/signing/unsigned.ts';
 import { plainRefusal } from '../../runtime/plain-consent.ts';
-import { hasPlainFile } from '../../system/systemd/installed-unit.ts';
+import { CREATE_PLAIN_FILE, hasPlainFile } from '../../system/systemd/installed-unit.ts';
 import type { AgentConfig } from '../config/config.ts';
 
 const LOST_CONSENT: HealthProblem = {
   what: 'settings',
   severity: 'warning',
   text: `this agent has no gossip key, and ${PLAIN_FILE} was deleted, so its next start would fail`,
-  next: `run '${ALLOW_PLAIN}', and add that file to your configuration management`,
+  next: `run '${CREATE_PLAIN_FILE}', and add that file to your configuration management`,
 };
 
 /** Reports the deletion of the file that allowed this agent to start. */

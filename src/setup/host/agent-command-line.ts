@@ -12,9 +12,12 @@ import {
 } from '../../system/programs/local-agents.ts';
 import type { Environment } from '../../system/programs/run-program.ts';
 import { hasServiceUnit } from '../../system/systemd/installed-unit.ts';
+import { SERVICE_UNIT } from '../../system/systemd/systemctl.ts';
 import type { GivenFlag, SetupContext } from '../context.ts';
 
 const MAX_SHOW_MS = 5_000;
+/** `cluster.service` in `0::/system.slice/cluster.service`. An instance of a template is one slice deeper. */
+const SYSTEM_SERVICE = /:\/system\.slice\/(?:[^/\n]+\.slice\/)?(\w[^/\n]*\.service)$/m;
 
 export interface Launch {
   /** True if reeve.service runs the agent. */
@@ -37,57 +40,79 @@ export function agentProcessOf(directory: string): ProcessEntry | undefined {
 export async function launchOf(directory: string, context: SetupContext): Promise<Launch> {
   const agent = agentProcessOf(directory);
   const unit = agent?.isUnit === false ? undefined : unitOf(directory);
-  const { pid } = agent ?? {};
-  const user = unit?.user ?? '';
+  const service = { isService: unit !== undefined, user: unit?.user ?? '' };
   if (agent === undefined) {
-    const flags = await flagsOf(unit?.words ?? ['run', `-config-dir=${directory}`], '/', context);
+    const flags = await flagsOf(unit?.words ?? ['reeve', 'run', `-config-dir=${directory}`], '/', context);
     const env = unit?.env ?? context.env;
-    return {
-      isService: unit !== undefined,
-      user,
-      pid,
-      flags,
-      hasHiddenKey: false,
-      env,
-      workingDirectory: '/',
-    };
+    return { ...service, pid: undefined, flags, hasHiddenKey: false, env, workingDirectory: '/' };
   }
-  const flags = await flagsOf(agent.words, agent.directory, context);
+  const started = await startOf(agent, context);
+  const env = { ...unit?.env, ...started.env };
+  return { ...service, ...started, pid: agent.pid, env, workingDirectory: agent.directory };
+}
+
+/** Returns the flags and variables of a running agent. The variables of another user's process cannot be read. */
+export async function startOf(
+  { pid, words, directory }: ProcessEntry,
+  context: SetupContext,
+): Promise<Pick<Launch, 'flags' | 'hasHiddenKey' | 'env'>> {
+  const flags = await flagsOf(words, directory, context);
   return {
-    isService: unit !== undefined,
-    user,
-    pid,
     flags: flags.filter(({ name }) => name !== 'encrypt'),
     hasHiddenKey: flags.some(({ name, value }) => name === 'encrypt' && value !== ''),
-    env: { ...unit?.env, ...variables(textOf(`/proc/${pid}/environ`).split('\0')) },
-    workingDirectory: agent.directory,
+    env: variables(textOf(`/proc/${pid}/environ`).split('\0')),
   };
 }
 
+/** Returns the position of `run` or `agent` in a command line, or -1. The program itself can have the name `agent`. */
+export function commandIndex(words: readonly string[]): number {
+  return words.findIndex((word, index) => index > 0 && (word === 'run' || word === 'agent'));
+}
+
 /** Excludes agents in containers, where the path names another directory, and processes of unrelated users. */
-function isGenuine({ pid, isUnit }: ProcessEntry, directory: string): boolean {
+export function isGenuine(
+  { pid, isUnit }: ProcessEntry,
+  directory: string,
+  isVouchedFor = () => false,
+): boolean {
   try {
     const own = statSync(directory);
     const isTrusted = isUnit || [0, own.uid, process.getuid?.()].includes(statSync(`/proc/${pid}`).uid);
-    return isTrusted && isSameFile(own, statSync(`/proc/${pid}/root${directory}`));
+    return (isTrusted || isVouchedFor()) && isSameFile(own, statSync(`/proc/${pid}/root${directory}`));
   } catch {
     return false;
   }
 }
 
 async function flagsOf(words: readonly string[], from: string, context: SetupContext): Promise<GivenFlag[]> {
-  const start = words.findIndex((word) => word === 'run' || word === 'agent') + 1;
-  return (await context.parseAgentFlags(words.slice(start))).map(({ name, value }) => ({
+  return (await context.parseAgentFlags(words.slice(commandIndex(words) + 1))).map(({ name, value }) => ({
     name,
     value: /-(?:file|dir|socket)$|^snapshot$/.test(name) && value !== '' ? resolve(from, value) : value,
   }));
 }
 
-/** Describes reeve.service, including its drop-ins. Returns undefined unless the unit reads `directory`. */
+/** Describes reeve.service. Returns undefined unless the unit reads `directory`. */
 function unitOf(directory: string) {
   if (!hasServiceUnit()) return undefined;
-  const properties = '--property=ExecStart,Environment,EnvironmentFiles,User';
-  const shown = spawnSync('systemctl', ['show', properties, 'reeve'], {
+  const unit = describeUnit(SERVICE_UNIT);
+  const { words } = unit;
+  const readsIt =
+    words === undefined
+      ? isServiceConfigDir(directory)
+      : agentsAmong([{ pid: 1, parent: 0, words, directory: '/', isUnit: true }], directory).length > 0;
+  return readsIt ? unit : undefined;
+}
+
+/** Describes the system service that contains a process. Returns undefined if there is none. */
+export function unitOfProcess(pid: number): ReturnType<typeof describeUnit> | undefined {
+  const [, name] = SYSTEM_SERVICE.exec(textOf(`/proc/${pid}/cgroup`)) ?? [];
+  return name === undefined ? undefined : describeUnit(name);
+}
+
+/** Includes the unit's drop-ins, as its next start would. */
+function describeUnit(name: string) {
+  const properties = '--property=ExecStart,Environment,EnvironmentFiles,User,MainPID';
+  const shown = spawnSync('systemctl', ['show', properties, name], {
     encoding: 'utf8',
     timeout: MAX_SHOW_MS,
   });
@@ -99,12 +124,8 @@ function unitOf(directory: string) {
   ];
   const env = variables(assignments.map((text) => text.trim().replace(/["']/g, '')));
   const [line] = all(/^ExecStart=.*? argv\[\]=(.*?) ; /gm);
-  const words = line?.replace(/\$\{?(\w+)\}?/g, (_all, name: string) => env[name] ?? '').split(/ +/);
-  const readsIt =
-    words === undefined
-      ? isServiceConfigDir(directory)
-      : agentsAmong([{ pid: 1, parent: 0, words, directory: '/', isUnit: true }], directory).length > 0;
-  return readsIt ? { words, env, user: all(/^User=(.*)$/gm)[0] } : undefined;
+  const words = line?.replace(/\$\{?(\w+)\}?/g, (_all, variable: string) => env[variable] ?? '').split(/ +/);
+  return { words, env, user: all(/^User=(.*)$/gm)[0], mainPid: Number(all(/^MainPID=(.*)$/gm)[0]) };
 }
 
 function variables(assignments: readonly string[]): Environment {

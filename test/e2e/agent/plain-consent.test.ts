@@ -2,6 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { PLAIN_FILE } from '../../../src/base/plain-file.ts';
+import { encodeToken } from '../../../src/setup/join/token.ts';
 import { reeveCli, spawnReeve, startReeve, stopAll } from '../../support/agents.ts';
 import { folderOfTest } from '../../support/folder.ts';
 import { until } from '../../support/until.ts';
@@ -44,6 +45,22 @@ describe.skipIf(hasConsent)('an agent without a key or consent', () => {
     writeFileSync(config, '{ "bind": "192.0.2.1" }');
     const result = await reeveCli(['config', 'check', config], { env: NO_CONSENT });
     expect([result.code, result.stdout + result.stderr]).toEqual([code, expect.stringMatching(text)]);
+  });
+
+  it('is not refused by config check if a join token has left a key', async () => {
+    const folder = folderOfTest();
+    const config = join(folder, 'agent.json');
+    writeFileSync(config, '{ "bind": "127.138.73.4" }');
+    const token = encodeToken({
+      key: new Uint8Array(32),
+      label: '',
+      addresses: [{ ip: '127.138.73.4', port: 7946 }],
+    });
+    const flags = ['-node=web', `-config-file=${config}`, `-state-dir=${folder}/state`, '-rpc-addr=none'];
+    const agent = spawnReeve(['run', ...flags], { env: { ...NO_CONSENT, REEVE_JOIN_TOKEN: token } });
+    await until(() => agent.output().includes('agent running'), { context: agent.output });
+    writeFileSync(config, '{ "bind": "192.0.2.1" }');
+    expect(await reeveCli(['config', 'check', config], { env: NO_CONSENT })).toMatchObject({ code: 0 });
   });
 
   it('does not replace a running agent', async () => {

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../src/runtime/cluster.ts';
 import { requirePlainConsent } from '../../../src/runtime/plain-consent.ts';
-import { hasPlainFile } from '../../../src/system/systemd/installed-unit.ts';
+import { hasPlainFile, isPlainFileHidden } from '../../../src/system/systemd/installed-unit.ts';
 
 vi.mock('../../../src/system/systemd/installed-unit.ts');
 
@@ -19,6 +19,11 @@ it.each([
 
 it.each(['127.0.0.1', '127.8.0.2', '::1', '0:0:0:0:0:0:0:1', '::ffff:127.0.0.1'])('allows %s', (ip) => {
   expect(() => requirePlainConsent('agent', ip, {})).not.toThrow();
+});
+
+it('names a directory that hides the file from this user', () => {
+  vi.mocked(isPlainFileHidden).mockReturnValueOnce(true);
+  expect(() => requirePlainConsent('agent', '0.0.0.0', {})).toThrow('chmod go+x /etc/reeve');
 });
 
 it('allows any address with the variable or the file', () => {

@@ -3,7 +3,7 @@ import type { AgentConfig } from '../../../../src/agent/config/config.ts';
 import { lostConsentFeature } from '../../../../src/agent/warnings/lost-consent.ts';
 import { hasPlainFile } from '../../../../src/system/systemd/installed-unit.ts';
 
-vi.mock('../../../../src/system/systemd/installed-unit.ts', () => ({ hasPlainFile: vi.fn() }));
+vi.mock('../../../../src/system/systemd/installed-unit.ts');
 
 function afterDeletion({ config = {}, env = {}, isSerf = false }) {
   const loaded = { bind: { ip: '10.0.0.1' }, values: { keyring_file: '' }, ...config } as AgentConfig;
