@@ -90,6 +90,20 @@ describe.skipIf(!CAN_MOUNT)('the post-install script', () => {
     );
   });
 
+  it.each([
+    ['fails if it lacks a key and consent', '"ERR_NO_GOSSIP_KEY"', 1, 'no agent will start at the next boot'],
+    ['says that it still needs a restart', '', 0, 'has not restarted it'],
+  ])('with an agent under another unit, %s', (_title, mistake, code, text) => {
+    const bin = folderOfTest();
+    const systemctl = 'case $* in show*) echo 0 ;; *is-enabled*) false ;; esac';
+    for (const [name, line] of Object.entries({ getent: '', systemctl, reeve: `echo '${mistake}'` }))
+      writeFileSync(join(bin, name), `#!/bin/sh\n${line}\n`, { mode: 0o755 });
+    const script =
+      'mount -t tmpfs none /run; mkdir -p /run/systemd/system; PATH=$0:$PATH sh "$1" configure 1';
+    const run = spawnSync('unshare', ['--mount', 'sh', '-ec', script, bin, POSTINST], { encoding: 'utf8' });
+    expect([run.status, run.stderr]).toEqual([code, expect.stringContaining(text)]);
+  });
+
   it('does not try to replace an agent in a chroot that shares /run, where systemctl prints nothing', () => {
     const bin = folderOfTest();
     for (const name of ['getent', 'systemctl', 'reeve'])
