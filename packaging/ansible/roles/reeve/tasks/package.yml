@@ -6,9 +6,9 @@
   diff: false
   register: reeve_copy
 
-# Earlier releases have no `keys -save`, and do not report a replaced keyring file. Removing an unused key saves the others.
+# Otherwise, the upgrade would restart the agent with the keys of a replaced keyring file.
 - name: Save the keys of a running agent before its upgrade # noqa: no-handler
-  ansible.builtin.shell: reeve keys -force -remove="$(reeve keygen)"
+  ansible.builtin.command: reeve keys -save
   when: reeve_copy is changed
   changed_when: false
   failed_when: false
