@@ -27,7 +27,7 @@ const MIXED_SECONDS = 5;
 const SETTLE_SECONDS = 20;
 
 const INSTALL = 'apt-get install -y --allow-downgrades -o Dpkg::Options::=--force-confold';
-const AFTER_ROLLBACK = 'reeve config check; rm -f /var/lib/reeve/{temporary-tags,loaded-config}.json';
+const AFTER_ROLLBACK = 'reeve config check';
 
 /** The kernel reports every change, so even a gap between two requests shows. */
 const WATCH_ADDRESSES = `systemd-run --unit=addresses sh -c 'exec ip -oneline monitor address >/srv/addresses'`;
