@@ -14,7 +14,7 @@ printf '%s\\n' [Service] 'ExecStart=${NGINX} -g "daemon off;"' 'ExecReload=sh -c
 systemctl daemon-reload; systemctl start nginx
 systemd-run node -e 'require("dgram").createSocket("udp4").bind(53, "127.0.0.9")'
 for name in a b c d e f; do
-  reeve recipe add nginx -name $name -set upstream=$name -target /etc/nginx/conf.d/$name.conf -now
+  reeve recipe add nginx -name $name -set upstream=$name -set probe=off -target /etc/nginx/conf.d/$name.conf -now
 done`;
 
 /** Each load then waits 6 s for a name server that never answers. */
