@@ -146,7 +146,9 @@ describe.runIf(canRunLab('the service under systemd'))('the shipped systemd unit
     const blocks = blocksBelow('docs/encryption.md', '## Installing a key manually');
     const [make = '', use = ''] = blocks.map((block) => block.replace(/^.* \| ssh .*\n/m, ''));
     succeed(make + use.replace('restart', 'reload'));
-    await untilOnHost(() => host.run('reeve health').text.includes('require a restart: keyring_file'));
+    await untilOnHost(() =>
+      host.run('reeve health').text.includes('has a gossip key, but the cluster has none'),
+    );
     succeed(use);
     await untilOnHost(() =>
       host

@@ -23,7 +23,7 @@ it.runIf(canRunLab('a Serf client during upgrades'))(
     for (const file of [outfile, process.execPath]) web1.copy(file, '/srv');
     copyDebianPackage([web1], '/opt');
     await web1.succeedAsync(
-      `dpkg -i /opt/*.deb; echo '${CONFIG}' >/etc/reeve/z.json; systemctl enable --now reeve`,
+      `dpkg -i /opt/*.deb; touch /etc/reeve/plain; echo '${CONFIG}' >/etc/reeve/z.json; systemctl enable --now reeve`,
     );
 
     web1.succeed(`(${SEND}; touch /srv/done) </dev/null >/dev/null 2>&1 &`);

@@ -173,7 +173,7 @@ describe('signed jobs', () => {
     host.start({ job: 'deploy' });
     expect(host.state().record).toMatchObject({
       state: 'refused',
-      reason: expect.stringMatching(/'catch_up'.*reeve 2\.0\.0 or later/),
+      reason: expect.stringMatching(/'catch_up'.*on a host that declares the job/),
     });
   });
 
