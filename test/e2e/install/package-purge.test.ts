@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { maintainerScript } from '../../../scripts/package/maintainer-script.ts';
-import { ipvsFiles } from '../../../src/cli/commands/recipe/ipvs.ts';
+import { kernelFiles } from '../../../src/cli/commands/recipe/kernel-settings.ts';
 import { folderOfTest } from '../../support/folder.ts';
 
 /** The post-removal script of the Debian package, with the system's directories moved into a temporary folder. */
@@ -34,7 +34,7 @@ it.each([
 
 it("a purge deletes the keepalived recipe's kernel settings", () => {
   const root = newRoot();
-  const files = ipvsFiles({ source: 'keepalived', name: 'mail', directory: '/etc/reeve' });
+  const files = kernelFiles({ source: 'keepalived', name: 'mail', directory: '/etc/reeve' });
   for (const { path, text } of files) {
     mkdirSync(dirname(root + path));
     writeFileSync(root + path, text);
