@@ -46,10 +46,7 @@ export function inheritedNode(
   keys: readonly Uint8Array[],
 ): Handover['node'] {
   const isMoving =
-    current.length > 0 &&
-    areAllNew(keys.map(encodeBase64), current) &&
-    seeds !== undefined &&
-    areAllNew(seedsOf(config), seeds);
+    current.length > 0 && areAllNew(keys.map(encodeBase64), current) && areAllNew(seedsOf(config), seeds);
   if (!isMoving) return node;
   return {
     ...node,

@@ -20,7 +20,7 @@ export function checkedHandover(
   check: KeyCheck,
 ): Handover {
   const { values, encryptKey = NO_BYTES } = config;
-  const { keys, seeds = [], features, node } = handover;
+  const { keys, seeds, features, node } = handover;
   const started = {
     values: { ...values, start_join: [], retry_join: seeds },
     encryptKey: keys.configured === '' ? undefined : decodeBase64(keys.configured),

@@ -26,6 +26,8 @@ const NO_ANSWER = 'the member has not answered';
 export interface ConfirmationParts {
   readonly clock: Clock;
   readonly send: SendDrainRequest;
+  /** Returns this host's own addresses, which a balancer searches for in its files. */
+  readonly addresses: () => readonly string[];
   /** Returns this host's maintenance tag. Throws if the wait must fail because the maintenance state has changed. */
   readonly maintenanceTag: () => string;
   /** Returns the members that are still worth waiting for. Any other member no longer has to confirm. */
@@ -53,7 +55,7 @@ export interface Confirmations {
 
 /** Polls the members until each member has applied this host's maintenance state, or until the timeout. */
 export async function collectConfirmations(
-  { clock, send, maintenanceTag, awaited }: ConfirmationParts,
+  { clock, send, addresses, maintenanceTag, awaited }: ConfirmationParts,
   members: readonly string[],
   { timeoutMs, signal, onWaiting }: WaitOptions,
 ): Promise<Confirmations> {
@@ -85,7 +87,7 @@ export async function collectConfirmations(
     while (!ended.aborted) {
       const names = new Set(awaited());
       for (const member of obstacles.keys()) if (!names.has(member)) obstacles.delete(member);
-      const message = { maint: maintenanceTag() };
+      const message = { maint: maintenanceTag(), addresses: addresses() };
       await askEach(send, [...obstacles.keys()], {
         topic: 'drain-confirm',
         message,

@@ -57,6 +57,7 @@ export interface DrainerParts extends ProgramSources {
   readonly members: () => readonly MemberInfo[];
   /** Includes the members that this host has not seen since its restart. */
   readonly expectedBack: () => readonly MemberInfo[];
+  readonly addresses: () => readonly string[];
   /** Returns this host's maintenance tag, or an empty string if the host is in service. */
   readonly maintenanceTag: () => string;
   readonly maintenance: Omit<JobMaintenance, 'shutdownChecks'>;
@@ -269,7 +270,7 @@ export class Drainer implements DrainService {
   }
 
   #confirm(peers: DrainPeers, maintenanceTag: () => string, options: WaitOptions): Promise<Confirmations> {
-    const { clock, self, send, members, expectedBack } = this.#parts;
+    const { clock, self, send, addresses, members, expectedBack } = this.#parts;
     const settledAt = clock.now() + Math.min(JOIN_GOSSIP_MS, options.timeoutMs / 2);
     const awaited = (): string[] => {
       const known = new Map(members().map((member) => [member.name, member]));
@@ -282,7 +283,7 @@ export class Drainer implements DrainService {
       return [...peers.balancers.filter(mustConfirm), self];
     };
     return collectConfirmations(
-      { clock, send, maintenanceTag, awaited },
+      { clock, send, addresses, maintenanceTag, awaited },
       [...peers.balancers, self],
       options,
     );

@@ -142,12 +142,9 @@ function hostParts(
     listeningPorts: () => sources.network.listeningPorts(),
     clock,
     self: nodeName,
-    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) => {
-      const extra = topic === 'drain-confirm' && {
-        addresses: sources.network.addresses().slice(0, MAX_ADDRESSES),
-      };
-      return requests.ask(member, topic, { ...message, ...extra } as never, { timeoutMs, signal });
-    },
+    send: (member, topic, message, signal, timeoutMs = REQUEST_TIMEOUT_MS) =>
+      requests.ask(member, topic, message, { timeoutMs, signal }),
+    addresses: () => sources.network.addresses().slice(0, MAX_ADDRESSES),
     members: () => cluster.members(),
     expectedBack: () => cluster.expectedBack(),
     maintenanceTag: () => tags.current.get(MAINT_TAG) ?? '',
@@ -174,7 +171,7 @@ function serveRequests(host: FeatureHost<DrainConfig>, { balancers, network }: D
   requests.serve('drain-survey', (from) => ({ ...surveyReply(local()), listsSender: lists(from) }));
   requests.serve('drain-kept', (_from, { node, service }) => keptReply(balancers(), node, service));
   const holds = new EndedHolds(host.clock);
-  requests.serve('drain-confirm', async (from, { maint, addresses = [] }) => {
+  requests.serve('drain-confirm', async (from, { maint, addresses }) => {
     holds.asked(from, maint);
     const target = cluster.members().find(({ name }) => name === from);
     const refusal = target && maint !== '' ? await firstRefusal(balancers(), target) : undefined;

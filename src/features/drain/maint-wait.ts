@@ -21,11 +21,14 @@ const RELOAD_MS: Millis = 1_000;
  * @param balancers the members that are known to list this host. They must confirm even if their agent is down.
  */
 export async function awaitMaintenance(
-  parts: Pick<DrainerParts, 'clock' | 'self' | 'send' | 'members' | 'expectedBack' | 'maintenanceTag'>,
+  parts: Pick<
+    DrainerParts,
+    'clock' | 'self' | 'send' | 'addresses' | 'members' | 'expectedBack' | 'maintenanceTag'
+  >,
   balancers: readonly string[],
   options: WaitOptions,
 ): Promise<string[]> {
-  const { clock, send, members } = parts;
+  const { clock, send, addresses, members } = parts;
   const { timeoutMs, signal } = options;
   const endsAt = clock.now() + timeoutMs;
   const maintenanceTag = (): string => {
@@ -50,7 +53,7 @@ export async function awaitMaintenance(
     return [...present.filter((name) => !excused.has(name)), ...absentBalancers()];
   };
   const { missing, failure, unconfirmed, warning, hasLegacy, dnsTtlMs } = await collectConfirmations(
-    { clock, send, maintenanceTag, awaited },
+    { clock, send, addresses, maintenanceTag, awaited },
     [...named('alive'), ...balancers],
     options,
   );

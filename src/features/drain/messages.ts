@@ -16,7 +16,7 @@ export const DRAIN_MESSAGES = {
    * `addresses` are all of the target's own, and `ports` are the fixed ports to which the member sends it requests.
    */
   'drain-confirm': {
-    request: s.object({ maint: s.text, addresses: s.optional(s.texts) }),
+    request: s.object({ maint: s.text, addresses: s.texts }),
     reply: s.object({
       obstacle: s.optional(s.text),
       isFinal: s.optional(s.flag),

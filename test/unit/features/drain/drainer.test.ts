@@ -85,6 +85,7 @@ function rig(cluster: Record<string, LocalBalancers | CodedError>) {
     send: send as SendDrainRequest,
     members: () => [...Object.keys(cluster).map((name) => member(name)), ...state.gone],
     expectedBack: () => state.expectedBack,
+    addresses: () => [],
     maintenanceTag: () => state.tag,
     balancerUnits: async () => state.units,
     listeningPorts: async () => state.ports,

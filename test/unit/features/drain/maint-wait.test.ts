@@ -17,6 +17,7 @@ function boot(lb = STOPPED, host = virtualHost()) {
     send: async () => (state.answers ? ({ dnsTtlMs: 0 } as never) : Promise.reject(new Error('refused'))),
     members: () => [state.lb],
     expectedBack: () => (state.lb.status === 'alive' || state.isRemoved ? [] : [state.lb]),
+    addresses: () => [],
     maintenanceTag: () => 'on',
   };
   return { host, process, state, parts, stopped: new StoppedBalancers(parts, stores) };

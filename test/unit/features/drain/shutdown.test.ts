@@ -41,6 +41,7 @@ function boot(cluster: Record<string, object | string> = {}, host = virtualHost(
     signal: new AbortController().signal,
     members: () => Object.keys(cluster).map((name) => member(name)),
     expectedBack: () => [],
+    addresses: () => [],
     maintenanceTag: () => tags.current.get('maint') ?? '',
     duties: { held: () => [], handovers: () => state.handovers },
     checks: {
