@@ -1,4 +1,3 @@
-import { SET_ASIDE_HOLD } from '../api/handlers.ts';
 import type { Millis } from '../base/machine.ts';
 import { plural } from '../base/text.ts';
 import type { ClusterFacts, JoinState, SchedulerOptions } from './types.ts';
@@ -41,7 +40,8 @@ export class Settle {
     }
     if (this.#isSynced || now - this.#startedAt >= (guards.settleMs ?? Number.POSITIVE_INFINITY))
       return undefined;
-    if (facts.joinState === 'peers-set-aside') return SET_ASIDE_HOLD;
+    if (facts.joinState === 'peers-set-aside')
+      return 'this node has a new name, and has not joined a cluster since';
     return 'waiting for the cluster; the hold ends as soon as another member responds';
   }
 }

@@ -48,8 +48,8 @@ export async function runStep(
 }
 
 /** True if the command itself rejected the file. A timeout, a signal or a missing program does not count. */
-export function isRejection({ outcome }: CommandRecord): boolean {
-  return outcome.startsWith('exit ');
+export function isRejection({ exitCode = 0 }: CommandRecord): boolean {
+  return exitCode !== 0;
 }
 
 export function checkFailure(record: CommandRecord): CodedError {

@@ -15,8 +15,18 @@ export async function runCommand({ step, ...options }: CommandRequest): Promise<
   const end = await runProgram({ ...options, keepBytes: OUTPUT_TAIL_BYTES, realPipes: true });
   const outcome = outcomeOf(end, options.timeoutMs);
   const durationMs = Math.round(performance.now() - began);
-  const { stdout, stderr } = end;
-  return { step, argv: options.argv, ok: outcome === 'ok', outcome, durationMs, stdout, stderr };
+  const { exit, why, stdout, stderr } = end;
+  const exitCode = why === 'finished' && exit.type === 'code' ? exit.code : undefined;
+  return {
+    step,
+    argv: options.argv,
+    ok: exitCode === 0,
+    outcome,
+    ...(exitCode !== undefined && { exitCode }),
+    durationMs,
+    stdout,
+    stderr,
+  };
 }
 
 function outcomeOf({ exit, why }: ProgramEnd, timeoutMs: number): string {

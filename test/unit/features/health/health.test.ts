@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { CheckRecord } from '../../../../src/api/checks.ts';
+import { settlingStep } from '../../../../src/api/handlers.ts';
 import type { MaintRecord } from '../../../../src/api/maintenance.ts';
 import { VERSION } from '../../../../src/base/release.ts';
 import { checkProblems } from '../../../../src/features/checks/feature.ts';
@@ -67,7 +68,7 @@ function node() {
     needsStop: () => given.needsStop,
     featureProblems: () => [
       ...maintenanceProblems(given.maintenance),
-      ...handlerProblems(given.handlers.map((record) => ({ record, isSettling: record.isSettling }))),
+      ...handlerProblems(given.handlers.map((record) => ({ record, settlingStep: record.settlingStep }))),
       ...checkProblems(given.checks),
       ...rendererProblems(given.renderers),
     ],
@@ -234,7 +235,7 @@ describe('the health of an agent', () => {
     given.handlers = HANDLERS.slice(0, 1).map((handler) => ({
       ...handler,
       holds: ['settle: waiting'],
-      isSettling: true,
+      settlingStep: settlingStep(false),
     }));
     expect(whats(health())).toEqual(['warning renderer', 'warning handler']);
     for (const { next } of health().problems) expect(next).toMatch(/^wait; if the hold does not end/);
