@@ -39,9 +39,6 @@ export const SPARE_ANSWER = s.object({
 });
 export type SpareAnswer = s.Infer<typeof SPARE_ANSWER>;
 
-export const UNUSABLE_FIX =
-  'check the listed port, the address on which the application listens, and the firewall; \'reeve maint on\' on that host removes its server. If the balancer does reach it, give the renderer "probe": "off"';
-
 const USAGE = s.object({ sentences: s.texts, isUnusable: s.flag });
 export type UsageReport = s.Infer<typeof USAGE>;
 

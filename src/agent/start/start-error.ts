@@ -22,7 +22,7 @@ export function busyPortError(code: string, prefix: string, cause: unknown, addr
     (pid === undefined ? address.port === DEFAULT_BIND_PORT && isServiceRunning() : isInService(pid));
   const user = isService ? `the reeve service ${owner ? `(process ${pid})` : 'probably'}` : owner;
   const fixes = [
-    ...(isService ? ["To check the reeve service, run 'sudo reeve status'."] : []),
+    ...(isService ? ["To check it, run 'sudo reeve status'."] : []),
     'A second agent on this machine needs its own -bind, -rpc-addr and -node',
   ];
   const problem = `The agent cannot start, because ${user ?? 'another process'} already uses port ${address.port}.`;

@@ -70,7 +70,8 @@ describe('a checkout', () => {
     mkdirSync(copy);
     writeFileSync(join(copy, 'package.json'), JSON.stringify({ ...packageJson, dependencies: {} }));
     expect(npx().status).toBe(127);
-    for (const name of ['scripts', 'dist']) cpSync(join(ROOT, name), join(copy, name), { recursive: true });
+    for (const name of ['scripts', 'src', 'dist'])
+      cpSync(join(ROOT, name), join(copy, name), { recursive: true });
     const script = `import { linkCommands } from '${join(copy, 'scripts/lib/project.ts')}'; linkCommands(); linkCommands();`;
     execFileSync(process.execPath, ['--input-type=module', '-e', script]);
     expect(npx().stdout).toMatch(/^reeve v\d/);

@@ -26,7 +26,7 @@ const MIXED_SECONDS = 5;
 /** Longer than failure detection and the grace period together. */
 const SETTLE_SECONDS = 20;
 
-const INSTALL = 'apt-get install -y --allow-downgrades -o Dpkg::Options::=--force-confold';
+const INSTALL = 'apt-get install -y --allow-downgrades';
 const AFTER_ROLLBACK = 'reeve config check';
 
 /** The kernel reports every change, so even a gap between two requests shows. */

@@ -1,7 +1,7 @@
 import type { HealthProblem } from '../../../api/health.ts';
 import { outOfService } from '../../../api/service.ts';
-import { UNUSABLE_FIX } from '../../../api/serving.ts';
 import { listed } from '../../../base/format.ts';
+import { nameWord } from '../../../base/text.ts';
 import type { PoolServer } from '../../../feature-api/pools.ts';
 import { throttled } from '../../../system/platform/throttle.ts';
 import type { AnswerParts } from './answers.ts';
@@ -38,7 +38,8 @@ export class PoolSurvey {
       if (failing[0] === undefined) return [];
       const names = [...new Set(failing.map(({ name }) => name))];
       const text = `${pool.label} cannot use ${listed(names)} (${judgementOf(failing[0])?.reason})`;
-      return { what: 'balancer', severity: 'warning', text, next: UNUSABLE_FIX, servers: names };
+      const next = `check its port; see 'reeve why ${nameWord(failing[0].name)}'`;
+      return { what: 'balancer', severity: 'warning', text, next, servers: names };
     });
   }
 

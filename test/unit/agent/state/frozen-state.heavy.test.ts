@@ -1,7 +1,9 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readRoute } from '../../../../src/agent/config/route-file.ts';
+import { CONFIG_COPY_FILE, usableCopy } from '../../../../src/agent/reload/config-copy.ts';
 import { CloneGuard } from '../../../../src/agent/state/clone-guard.ts';
 import { recordRetiredKeys } from '../../../../src/agent/state/retired-keys.ts';
 import { PeerFile, rosterJson } from '../../../../src/agent/state/saved-peers.ts';
@@ -222,6 +224,17 @@ describe.each(releasesSince('4.0.0'))('the state of release %s', (release) => {
     const stores = testStores(frozenState(release, 'serving'));
     expect(new Proofs(stores).has('nginx/web', 'http /')).toBe(true);
     expect(new UsedBy(stores).usesOn('lb')).toEqual([{ id: 'nginx/web', fixedPorts: [8080] }]);
+  });
+
+  it('yields the copy of the loaded configuration', () => {
+    const directory = frozenState(release, 'crashed');
+    const path = join(directory, CONFIG_COPY_FILE);
+    // The saved digest covers the paths of the invalid files, so it is replaced with the digest of no files.
+    const saved = JSON.parse(readFileSync(path, 'utf8'));
+    writeFileSync(path, JSON.stringify({ ...saved, replaces: hash('sha256', '') }));
+    expect(usableCopy(directory, { paths: [], bootId: 'next' })).toEqual([
+      { path: '/mnt/typo.json', text: '{ "tags": { "role": "web" } }\n' },
+    ]);
   });
 
   it('yields the temporary tags after a crash', () => {

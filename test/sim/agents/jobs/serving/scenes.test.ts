@@ -204,7 +204,9 @@ it("reports a fault of all servers after the balancer's agent has crashed, and n
   lb.crash(1_000);
   await pass(20_000);
   expect(await problemsOn(lb)).toEqual(["upstream 'app' cannot use n2 and n3 (error)"]);
-  expect(featuresOf(lb).drain.problems()).toMatchObject([{ servers: ['n2', 'n3'] }]);
+  expect(featuresOf(lb).drain.problems()).toMatchObject([
+    { servers: ['n2', 'n3'], next: "check its port; see 'reeve why n2'" },
+  ]);
   expect(await finish(askUsage(featuresOf(lb).host, 'n2'))).toEqual({
     sentences: ["Upstream 'app' on n1 cannot use n2 (error)."],
     isUnusable: true,
