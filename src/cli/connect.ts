@@ -1,4 +1,3 @@
-import type { Socket } from 'node:net';
 import { CodedError, messageOf } from '../base/errors.ts';
 import { MAX_PORT, splitHostPort } from '../base/host-port.ts';
 import { FixableError } from '../base/message.ts';
@@ -8,6 +7,7 @@ import type { Environment } from '../system/programs/run-program.ts';
 import { sleep } from '../system/timers.ts';
 import { type AgentClient, failure } from './command.ts';
 import { cannotConnect, unreachableError } from './connect-errors.ts';
+import { listenerChecks } from './default-port.ts';
 import { namedAddress } from './flags.ts';
 
 /** The timeout for connecting and for completing the handshake. Serf's client uses the same timeout. */
@@ -21,6 +21,8 @@ export interface Caller {
   readonly env: Environment;
   /** Numeric user ID, or -1 if the platform has none. */
   readonly uid: number;
+  /** True if the program runs under the name `serf`. */
+  readonly isSerf?: boolean;
 }
 
 /**
@@ -42,7 +44,7 @@ export async function connectToAgent(address: string, authKey: string, caller: C
 }
 
 async function connectOnce(address: string, authKey: string, caller: Caller): Promise<AgentClient> {
-  const { env } = caller;
+  const { env, uid, isSerf = false } = caller;
   const named = namedAddress(address, env);
   const key = firstText(authKey, env['REEVE_RPC_AUTH'], env['SERF_RPC_AUTH']);
   const { RpcClient: client } = await import('../servers/rpc/client/client.ts');
@@ -54,9 +56,7 @@ async function connectOnce(address: string, authKey: string, caller: Caller): Pr
         address: target,
         authKey: key,
         timeoutMs: CONNECT_TIMEOUT_MS,
-        ...(named === '' && 'host' in target
-          ? { beforeKeys: (socket) => refuseUntrustedListener(socket, caller) }
-          : {}),
+        ...(named === '' && 'host' in target && listenerChecks(uid, isSerf)),
       });
     } catch (error) {
       if (!isUnreachable(error)) throw error;
@@ -70,23 +70,6 @@ async function defaultTargets({ env, uid }: Caller): Promise<RpcAddress[]> {
   const { DEFAULT_RPC_ADDRESS, socketCandidates } = await import('../servers/rpc/socket-path.ts');
   const sockets = socketCandidates(env, uid).map((path) => ({ path }));
   return [...sockets, parseRpcAddress(DEFAULT_RPC_ADDRESS)];
-}
-
-/**
- * Throws unless the process that listens on the default port belongs to root or the current user. This check protects
- * the RPC key. While the agent is down, any user could listen on that port and impersonate the agent.
- */
-async function refuseUntrustedListener(socket: Socket, { uid }: Caller): Promise<void> {
-  if (process.platform !== 'linux') return;
-  const { peerUser } = await import('../system/clients/socket-owner.ts');
-  const user = await peerUser(socket);
-  if (user === 0 || user === uid) return;
-  const who = user === undefined ? 'an unknown user' : `user ${user}`;
-  const { remoteAddress: host, remotePort: port } = socket;
-  const where = `${host}:${port}`;
-  throw failure(
-    `The process listening on ${where} belongs to ${who}, so the RPC key was not sent. If you trust that process, connect to it explicitly with -rpc-addr=${where}`,
-  );
 }
 
 /** The suggested fix when the agent rejects the connection. */

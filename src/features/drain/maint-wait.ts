@@ -12,6 +12,11 @@ import type { DrainerParts } from './drainer.ts';
 import { awaitHandovers, type ShutdownParts } from './shutdown.ts';
 import { stoppedMembers } from './survey.ts';
 
+type WaitParts = Pick<
+  DrainerParts,
+  'clock' | 'self' | 'send' | 'addresses' | 'members' | 'expectedBack' | 'maintenanceTag'
+>;
+
 /** A proxy's reload command may return shortly before the old process stops accepting connections. */
 const RELOAD_MS: Millis = 1_000;
 
@@ -21,10 +26,7 @@ const RELOAD_MS: Millis = 1_000;
  * @param balancers the members that are known to list this host. They must confirm even if their agent is down.
  */
 export async function awaitMaintenance(
-  parts: Pick<
-    DrainerParts,
-    'clock' | 'self' | 'send' | 'addresses' | 'members' | 'expectedBack' | 'maintenanceTag'
-  >,
+  parts: WaitParts,
   balancers: readonly string[],
   options: WaitOptions,
 ): Promise<string[]> {

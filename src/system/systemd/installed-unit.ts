@@ -1,5 +1,6 @@
-import { accessSync, existsSync } from 'node:fs';
+import { accessSync, existsSync, statSync } from 'node:fs';
 import { PLAIN_FILE } from '../../base/plain-file.ts';
+import { tryOr } from '../../base/try-or.ts';
 import { codeOf } from '../errors.ts';
 
 export const DEFAULT_CONFIG_DIR = '/etc/reeve';
@@ -14,6 +15,8 @@ const UNITS = [
   '/usr/lib/systemd/system/reeve.service',
   '/lib/systemd/system/reeve.service',
 ];
+
+const ENABLED_LINK = '/etc/systemd/system/multi-user.target.wants/reeve.service';
 
 export function hasPlainFile(): boolean {
   return existsSync(PLAIN_FILE);
@@ -31,4 +34,9 @@ export function isPlainFileHidden(): boolean {
 
 export function hasServiceUnit(): boolean {
   return existsSync('/run/systemd/system') && UNITS.some((path) => existsSync(path));
+}
+
+/** Returns the user that runs the service, or undefined if it is not enabled. systemd gives that user the state directory. */
+export function enabledServiceUser(): number | undefined {
+  return existsSync(ENABLED_LINK) ? tryOr(() => statSync(SERVICE_STATE_DIR).uid, 0) : undefined;
 }

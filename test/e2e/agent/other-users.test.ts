@@ -200,15 +200,15 @@ describe.skipIf(!isRoot)('through the unix socket of an agent running as root', 
 });
 
 describe.skipIf(!isRoot)('a command run without an RPC address', () => {
-  /** Listens on the default port of a network namespace of its own, as another user, and keeps what it is told. */
+  /** Runs commands while another user listens on the default port of a new network namespace. */
   const IMPOSTOR = `
     const { spawnSync, spawn } = require('node:child_process');
-    const [, agent, listener, heard] = process.argv;
+    const [, listener, heard, commands] = process.argv;
     spawnSync('ip', ['link', 'set', 'lo', 'up']);
     const other = spawn(process.execPath, ['-e', listener, heard], { uid: ${NOBODY}, gid: ${NOBODY}, cwd: '/' });
     other.stdout.once('data', () => {
-      for (const words of [['members', '-rpc-auth=sesame'], ['keys', '-install', 'c2VzYW1lc2VzYW1lc2VzYQ==']]) {
-        const run = spawnSync(process.execPath, [agent, ...words], { env: { PATH: process.env.PATH } });
+      for (const words of JSON.parse(commands)) {
+        const run = spawnSync(process.execPath, words, { env: { PATH: process.env.PATH } });
         console.log(String(run.stdout) + run.stderr);
       }
       other.kill();
@@ -218,19 +218,56 @@ describe.skipIf(!isRoot)('a command run without an RPC address', () => {
     const { appendFileSync } = require('node:fs');
     require('node:net').createServer((socket) => socket.on('data', (bytes) => {
       appendFileSync(process.argv[1], bytes);
-      socket.write(Buffer.from('82a54572726f72a0a353657101', 'hex'));
+      if (bytes.includes('handshake')) socket.write(Buffer.from('82a54572726f72a0a353657101', 'hex'));
+      else if (bytes.includes('sesame')) socket.end();
     })).listen(7373, '127.0.0.1', () => console.log('listening'));
   `;
+  const ENABLE_SERVICE = `
+    mkdir -p /etc/systemd/system /var/lib
+    mount -t tmpfs tmpfs /etc/systemd/system
+    mount -t tmpfs tmpfs /var/lib
+    mkdir /etc/systemd/system/multi-user.target.wants /var/lib/reeve
+    touch /etc/systemd/system/multi-user.target.wants/reeve.service`;
+  const EVENT = ['event', 'deploy', 'sesame'];
 
-  it('sends no key to a port where another user listens', () => {
+  /** Returns the commands' output, and the bytes that the other user has received. */
+  function besideImpostor(commands, setUp = '') {
     const heard = join(folder, 'heard');
     writeFileSync(heard, '');
     chmodSync(heard, 0o666);
-    const args = ['--net', process.execPath, '-e', IMPOSTOR, AGENT, LISTENER, heard];
+    const node = [process.execPath, '-e', IMPOSTOR, LISTENER, heard, JSON.stringify(commands)];
+    const args = ['--net', '--mount', 'sh', '-ec', `${setUp}\nexec "$@"`, 'sh', ...node];
     const said = execFileSync('unshare', args, { encoding: 'utf8', timeout: 30_000 });
+    return { said, heard: readFileSync(heard, 'latin1') };
+  }
+
+  it('sends no key to a port where another user listens', () => {
+    const { said, heard } = besideImpostor([
+      [AGENT, 'members', '-rpc-auth=sesame'],
+      [AGENT, 'keys', '-install', 'c2VzYW1lc2VzYW1lc2VzYQ=='],
+    ]);
     expect(said.match(/belongs to user 65534, so the RPC key was not sent/g)).toHaveLength(2);
-    expect(readFileSync(heard, 'latin1')).toContain('handshake');
-    expect(readFileSync(heard, 'latin1')).not.toMatch(/sesame|c2VzYW1l/);
+    expect(heard).toContain('handshake');
+    expect(heard).not.toMatch(/sesame|c2VzYW1l/);
+  });
+
+  it('sends no request to another user if the service is enabled', () => {
+    const { said, heard } = besideImpostor([[AGENT, ...EVENT]], ENABLE_SERVICE);
+    expect(said).toMatch(/user 65534, not to the reeve service, so no request was sent.*-rpc-addr=127/);
+    expect(heard).not.toContain('sesame');
+  });
+
+  it.each([
+    ['the service is not enabled', [AGENT, ...EVENT], ''],
+    ['that user runs the service', [AGENT, ...EVENT], `${ENABLE_SERVICE}; chown ${NOBODY} /var/lib/reeve`],
+    ['the address is given', [AGENT, 'event', '-rpc-addr=127.0.0.1:7373', 'sesame'], ENABLE_SERVICE],
+    [
+      'the program is named serf',
+      ['/var/lib/serf', ...EVENT],
+      `${ENABLE_SERVICE}; ln -s ${AGENT} /var/lib/serf`,
+    ],
+  ])("sends a request to another user's agent if %s", (_, command, setUp) => {
+    expect(besideImpostor([command], setUp).heard).toContain('sesame');
   });
 
   it('finds the agent of its network namespace and no other, though they share /tmp', () => {
