@@ -189,7 +189,7 @@ it('names a static line in the run and in the status, without failing', async ()
     pass,
   } = await servingSite(['nginx'], 2);
   proxy.staticLines.push('10.9.9.9:80', '10.9.9.8:80 backup');
-  const notes = [expect.stringContaining("Upstream 'app' on n1 also sends requests to 10.9.9.9:80, where")];
+  const notes = [expect.stringContaining("Upstream 'app' on n1 also sends requests to 10.9.9.9:80, which")];
   expect(await deploy('good')).toMatchObject({ state: 'succeeded', notes });
   await pass(3_000);
   expect(await releaseStatus(lb)).toMatchObject({ verdict: 'ok', notes });
