@@ -119,6 +119,8 @@ export class SimProcess implements Platform {
   }
 
   #after(ms: Millis, action: () => void): Cancel {
+    // Node.js would fire such a timer at once, and here it would block all later events.
+    if (Number.isNaN(ms)) throw new RangeError('the delay of a timer is NaN');
     const timer = this.#timers.slot(action);
     timer.set(this.machine.now + Math.max(MIN_TIMER_MS, ms));
     this.#arm();

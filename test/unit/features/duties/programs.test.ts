@@ -122,6 +122,14 @@ describe('verify', () => {
     await programs.verifyNow();
     expect(runs).toEqual(['run duty-acquired', 'verify duty-verify']);
   });
+
+  it('sets no timer on request if the duty has no such program', async () => {
+    const { programs } = rig({ program: program('run') });
+    await pass(1_100);
+    const timers = vi.getTimerCount();
+    await programs.verifyNow();
+    expect(vi.getTimerCount()).toBe(timers);
+  });
 });
 
 it.each([
