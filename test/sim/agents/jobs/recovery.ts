@@ -1,4 +1,10 @@
-import { ACTIVE_STATES, MAX_JOB_TARGETS, type TargetState } from '../../../../src/api/jobs.ts';
+import {
+  ACTIVE_STATES,
+  MAX_JOB_TARGETS,
+  type RunStatus,
+  type TargetRecord,
+  type TargetState,
+} from '../../../../src/api/jobs.ts';
 import { pick, type Violation } from '../stage.ts';
 import { hasSucceeded, type RunHistory } from './history.ts';
 import type { JobHost } from './job-host.ts';
@@ -18,7 +24,7 @@ export function isBusy(host: JobHost): boolean {
   );
 }
 
-/** Checks that all runs end after the faults, and that one resume then completes each run. */
+/** Checks that all runs end after the faults, and that a resume then completes each run. */
 export class Recovery {
   readonly #scene: Scene;
   /** Each step begins when no run is active. */
@@ -66,8 +72,22 @@ export class Recovery {
       if (focus.isPlanned) return [() => this.#verify(host, run, 'survives-restarts')];
       // A duty with a lease may need longer to move than the short timeout of the fault period allows.
       const rollout = { minHealthy: 0, maxFailures: MAX_JOB_TARGETS, drainTimeoutMs: 30_000 };
+      const resume = () => resumeRun(host, id, { retryFailed: true, overwrite: true, rollout });
+      let earlierWorks: RunHistory['works'] = [];
+      // A concurrent resume may have used the same round. Its failures show only now, and need the next round.
+      const hasUnseenFailure = ({ node, state, round }: TargetRecord, { plan }: RunStatus): boolean =>
+        state === 'failed' &&
+        round === plan.request.round &&
+        earlierWorks.some((work) => work.host.name === node && work.plan.request.round === round);
       return [
-        () => resumeRun(host, id, { retryFailed: true, overwrite: true, rollout }),
+        () => {
+          earlierWorks = [...run.works];
+          return resume();
+        },
+        async () => {
+          const status = await lookUp(host, id);
+          if (status?.targets.some((target) => hasUnseenFailure(target, status))) await resume();
+        },
         () => this.#verify(host, run, 'resume-completes'),
       ];
     });
