@@ -253,7 +253,7 @@ describe.skipIf(!isRoot)('a command run without an RPC address', () => {
 
   it('sends no request to another user if the service is enabled', () => {
     const { said, heard } = besideImpostor([[AGENT, ...EVENT]], ENABLE_SERVICE);
-    expect(said).toMatch(/user 65534, not to the reeve service, so no request was sent.*-rpc-addr=127/);
+    expect(said).toMatch(/user 65534, not to the reeve service; .*give it with -rpc-addr/);
     expect(heard).not.toContain('sesame');
   });
 
