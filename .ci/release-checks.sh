@@ -31,8 +31,10 @@ fi
 section 'Slow tests with live clusters'
 REEVE_REQUIRE_INTEROP=1 check_tests slow npm test -- --project=slow
 
-section "The README's cluster on Debian 11"
-REEVE_OLDEST_SYSTEM=1 check_tests oldest npm test -- test/e2e/install/readme-cluster.test.ts
+for version in 11 13; do
+  section "The README's cluster on Debian $version"
+  REEVE_LAB_SYSTEM="Debian $version" check_tests "debian-$version" npm test -- test/e2e/install/readme-cluster.test.ts
+done
 
 section 'Options of the role on the current Ansible'
 # Ansible 2.19 changed how templates are evaluated, and Debian 12 has 2.14.
