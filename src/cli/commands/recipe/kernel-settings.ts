@@ -1,6 +1,6 @@
 // The kernel settings without which a recipe's program would lose requests.
 
-import { accessSync, constants } from 'node:fs';
+import { accessSync, constants, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { warn } from '../../../base/message.ts';
@@ -66,16 +66,23 @@ export function kernelFiles({ source, name, directory }: Request, root = PROC_SY
   return isWritable(pathOf(key, root)) ? [sysctl] : [];
 }
 
-/** Applies the recipe's setting to the running kernel if its files have just been written. */
+/** Applies the recipe's setting to the running kernel if its files have just been written, and warns if that is impossible. */
 export async function applyKernelSetting(
-  source: string,
+  { source, directory }: Request,
   written: readonly Pick<PlannedFile, 'what'>[],
   context: CommandContext,
   root = PROC_SYS,
 ): Promise<void> {
   const setting = SETTINGS.get(source);
-  if (setting === undefined || !written.some(({ what }) => what === WHAT)) return;
+  if (setting === undefined || directory !== DEFAULT_CONFIG_DIR) return;
   const { key, module, harm } = setting;
+  if (module === undefined && isStuckOff(pathOf(key, root)))
+    warn(
+      context,
+      `Cannot set ${key}, so ${harm}.`,
+      'Set it to 1 yourself, for a container in its options. It needs Linux 5.14 or later.',
+    );
+  if (!written.some(({ what }) => what === WHAT)) return;
   // If the module cannot be loaded, the write reports that.
   if (module !== undefined)
     await runProgram({
@@ -97,6 +104,10 @@ export async function applyKernelSetting(
 }
 
 const pathOf = (key: string, root: string): string => join(root, ...key.split('.'));
+
+function isStuckOff(path: string): boolean {
+  return !isWritable(path) && tryOr(() => readFileSync(path, 'utf8'), '') !== '1\n';
+}
 
 function isWritable(path: string): boolean {
   return tryOr(() => {

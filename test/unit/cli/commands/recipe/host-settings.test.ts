@@ -51,13 +51,13 @@ describe('the keepalived recipe', () => {
   it('applies the setting at once, after it has loaded the module', async () => {
     const context = contextWith('modprobe', '[ "$1" = ip_vs ] && /bin/mkdir -p "$PATH/net/ipv4/vs"');
     const path = join(context.folder, 'net/ipv4/vs/expire_nodest_conn');
-    await applyKernelSetting('keepalived', kernelFiles(request), context, context.folder);
+    await applyKernelSetting(request, kernelFiles(request), context, context.folder);
     expect([readFileSync(path, 'utf8'), context.errors]).toEqual(['1\n', []]);
   });
 
   it('warns if the running kernel does not have the setting', async () => {
     const context = contextWith('modprobe', 'exit 1');
-    await applyKernelSetting('keepalived', kernelFiles(request), context, context.folder);
+    await applyKernelSetting(request, kernelFiles(request), context, context.folder);
     expect(context.errors).toEqual([expect.stringContaining('Until the next boot')]);
   });
 });
@@ -77,11 +77,16 @@ describe('the caddy recipe', () => {
         text: expect.stringMatching(/^# The recipe .*\nnet.ipv4.tcp_migrate_req = 1\n$/),
       },
     ]);
-    await applyKernelSetting('caddy', files, context, context.folder);
+    await applyKernelSetting(request, files, context, context.folder);
     expect([readFileSync(path, 'utf8'), context.errors]).toEqual(['1\n', []]);
   });
 
-  it('writes no file if the kernel lacks that setting', () => {
-    expect(kernelFiles(request, folderOfTest())).toEqual([]);
+  it('writes no file, and warns, if it cannot change that setting', async () => {
+    const context = contextWith('modprobe', 'exit 1');
+    expect(kernelFiles(request, context.folder)).toEqual([]);
+    await applyKernelSetting({ ...request, directory: '/tmp/trial' }, [], context, context.folder);
+    expect(context.errors).toEqual([]);
+    await applyKernelSetting(request, [], context, context.folder);
+    expect(context.errors).toEqual([expect.stringContaining('a reload of Caddy can reset new connections')]);
   });
 });
