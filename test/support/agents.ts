@@ -18,6 +18,8 @@ export const AGENT = join(import.meta.dirname, '../../dist/bin/agent.js');
 
 /** Both agents print this line after `-join` has completed. They print `agent running!` and answer RPC requests earlier. */
 const STARTED = 'Log data will now stream in';
+/** An agent's start does not wait for its HTTP server. */
+const HTTP_STARTED = /HTTP (?:server listening|cannot listen)/;
 const RPC_PORT = 7373;
 /** The range starts above the ports of `npm start`, and stays below the ephemeral ports of Linux and macOS. */
 const FIRST_FREE_PORT = 20_000;
@@ -252,9 +254,11 @@ async function startDaemon(
       resolve(code);
     });
   });
+  const hasHttp = args.some((arg) => arg.startsWith('-http-addr='));
+  const hasStarted = (): boolean => logs().includes(STARTED) && (!hasHttp || HTTP_STARTED.test(logs()));
   await until(
     `${kind} agent ${name} on ${bind} to start`,
-    async () => ended || (logs().includes(STARTED) && (await accepts(ip, rpcPort))),
+    async () => ended || (hasStarted() && (await accepts(ip, rpcPort))),
     START_TIMEOUT_MS,
   ).catch((error: unknown) => {
     child.kill('SIGKILL');
