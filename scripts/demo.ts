@@ -182,7 +182,8 @@ async function forming(stage: Stage): Promise<void> {
   await addRecipe(stage, 'hosts', `-target=${files.hosts}`);
   // The demo removes two of the three servers. By default, the recipe's guard would block that change.
   const check = haproxy ? [] : ['-set', 'check=true'];
-  const own = ['-set', 'max_removed=2', '-set', `reload=${files.reload}`, ...check];
+  // The demo runs no real web server, so the balancer's probes would fail the deploy.
+  const own = ['-set', 'max_removed=2', '-set', 'probe=off', '-set', `reload=${files.reload}`, ...check];
   await addRecipe(stage, 'haproxy', `-target=${files.haproxy}`, ...own);
   // The recipe delays updates randomly, so that several load balancers do not reload at once. The demo needs no delay.
   const recipe = join(files.conf, 'haproxy.json');
