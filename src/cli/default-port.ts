@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { CodedError } from '../base/errors.ts';
-import type { ConnectOptions } from '../servers/rpc/client/client.ts';
+import type { ConnectOptions } from '../servers/rpc/client/options.ts';
 import { enabledServiceUser } from '../system/systemd/installed-unit.ts';
 import { failure } from './command.ts';
 
