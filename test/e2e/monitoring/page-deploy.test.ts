@@ -21,7 +21,8 @@ const headline = (page: Page): Promise<string> => page.locator('h1').innerText()
 
 describeWithChromium('the web UI and deploys', () => {
   beforeAll(async () => {
-    [browser] = await Promise.all([startBrowser(), cluster.startAll()]);
+    browser = await startBrowser();
+    await cluster.startAll();
     expect(await deploy('lb', 'v1')).toMatchObject({ code: 0 });
   });
   afterAll(() => Promise.all([browser.close(), stopAll()]));

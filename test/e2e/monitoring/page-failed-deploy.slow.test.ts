@@ -11,6 +11,9 @@ import { isUncovered } from '../../support/page/layout.ts';
 
 /** Two pages of `lb`, a narrow and a wide one, stay open while deploys fail. The tests share one cluster, and run in order. */
 
+/** After a stalled request, a page needs its timeout of 10 s, a pause of up to 5 s, and a new survey. */
+const MAX_RECOVERY_MS = 30_000;
+
 const cluster = new DeployCluster(folderOfFile());
 const { agents, urls, mark, unmark, deploy } = cluster;
 let browser: Browser;
@@ -30,12 +33,26 @@ async function reaches(name: Name, state: TargetState): Promise<void> {
   await expect.poll(stateOf).toBe(state);
 }
 
+/** The whole text shows in a failure whether the page still takes the deploy as running. */
+async function headlineOf(page: Page) {
+  const heading = page.locator('h1');
+  return {
+    problems: await heading.locator('strong').allInnerTexts(),
+    text: await heading.innerText(),
+    isStale: (await heading.getAttribute('data-stale')) === 'true',
+  };
+}
+
 /** Expects that both pages and `status` report how the last run has ended. */
 async function expectReported(ending: string): Promise<void> {
   for (const page of pages) {
     await expect
-      .poll(() => page.locator('h1 strong').allInnerTexts())
-      .toEqual([expect.stringMatching(`^deploy ${ending}\\.`)]);
+      .poll(() => headlineOf(page), { timeout: MAX_RECOVERY_MS })
+      .toEqual({
+        problems: [expect.stringMatching(`^deploy ${ending}\\.`)],
+        text: expect.any(String),
+        isStale: false,
+      });
     expect(await page.title()).toContain(`deploy ${ending}.`);
     expect(await iconOf(page)).toBe('trouble');
     expect(await page.locator('[data-release] > .symbol').getAttribute('class')).toBe('symbol failed');
@@ -54,7 +71,8 @@ async function killInScript(name: Name, release: string): Promise<void> {
 
 describeWithChromium('the web UI after a deploy that has not succeeded', () => {
   beforeAll(async () => {
-    [browser] = await Promise.all([startBrowser(), cluster.startAll()]);
+    browser = await startBrowser();
+    await cluster.startAll();
     const open = async (width: number) =>
       (await visit(browser, urls.lb, { viewport: { width, height: 480 } })).page;
     pages = await Promise.all([open(390), open(1280)]);
