@@ -47,6 +47,8 @@ export interface NodeOptions extends Omit<ClusterOptions, 'serf' | 'swim'> {
   readonly peerStore?: SerfConfig['peerStore'];
   /** @internal */
   readonly isClosed?: SerfConfig['isClosed'];
+  /** @internal The last step before the node binds its port, after it has read the snapshot. */
+  readonly beforeBind?: (() => Promise<void>) | undefined;
   /** Overrides for the profile's gossip configuration. */
   readonly swim?: Partial<
     Omit<SwimConfig, 'name' | 'addr' | 'moved' | 'port' | 'bindPort' | 'keyring' | 'label'>

@@ -1,6 +1,9 @@
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import { type Daemon, startReeve, stopAll } from '../../support/agents.ts';
 import { BadDisk, skipsBadDisk } from '../../support/bad-disk.ts';
@@ -54,6 +57,20 @@ const waitForRenders = (folder: string, text: string) =>
   until(`files with '${text}'`, () =>
     ['swapped', 'overwritten'].every((name) => textOf(join(folder, name)).includes(text)),
   );
+
+/** Connects to the gossip port every 20 ms until `action` ends. Returns the largest number of refusals in a row. */
+async function longestRefusal(ip: string, action: Promise<unknown>): Promise<number> {
+  const ended = action.then(() => true);
+  let [refusals, longest] = [0, 0];
+  while (!(await Promise.race([ended, sleep(20, false)]))) {
+    const socket = connect(7946, ip);
+    const isOpen = await once(socket, 'connect').catch(() => undefined);
+    socket.destroy();
+    refusals = isOpen ? 0 : refusals + 1;
+    longest = Math.max(longest, refusals);
+  }
+  return longest;
+}
 
 async function badDisk(folder: string): Promise<BadDisk> {
   const disk = await BadDisk.open(folder);
@@ -116,6 +133,22 @@ describe.skipIf(skipsBadDisk('an agent with a bad disk or clock'))('an agent', (
     await until('the keyring file', () => textOf(join(folder, 'keyring')).includes(NEW_KEY));
     await until('the history', () => textOf(join(disk.seen, 'history.jsonl')).includes('stalled'));
     await waitForRenders(folder, 'a web');
+  });
+
+  it('keeps its gossip port open while a restart waits for the disk', async () => {
+    const disk = await badDisk(folderOfTest());
+    const ip = '127.139.41.40';
+    const agent = await startReeve({
+      name: 'a',
+      ip,
+      within: disk.within,
+      env,
+      args: [`-state-dir=${disk.path}`],
+    });
+    disk.setSyncDelay(600_000);
+    // The snapshot's flush is abandoned after a second, which is enough for almost 50 attempts.
+    expect(await longestRefusal(ip, succeed(agent, 'restart'))).toBeLessThan(35);
+    disk.setSyncDelay(0);
   });
 
   it('exits although its disk is stalled', async () => {
