@@ -150,7 +150,10 @@ async function story(at: Site): Promise<Phase[]> {
       await listed(at, WEBS);
     }),
     await loadedPhase(at, 'maint on, then its service is killed', async () => {
-      expect(await maintain(at, 'web1', true)).toMatchObject({ on: true, notes: [] });
+      // The next phase needs the change on disk. If a lab keeps the disk busy, a note says that it is not saved yet.
+      await expect
+        .poll(() => maintain(at, 'web1', true), { timeout: MAX_CHANGE_MS })
+        .toMatchObject({ on: true, notes: [] });
       await listed(at, without('web1'));
       await drained(at, 'web1');
       at.stopWeb('web1');
