@@ -38,6 +38,7 @@ it.runIf(hasCommit(PREVIOUS.commit, 'health after a failed upgrade'))(
     expect(await cli('health', '-all')).toMatchObject(warning);
 
     rmSync(invalid);
-    expect(await cli('health')).toMatchObject({ code: 0 });
+    // The agent reuses its last look at the configuration for 100 ms, and a command can be faster than that.
+    await expect.poll(() => cli('health'), { timeout: 30_000 }).toMatchObject({ code: 0 });
   },
 );
